@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -18,7 +17,6 @@ from provision.cluster.connections import node_ports, node_ssh, tunnels
 from provision.cluster.credentials.consul_tls import files_of
 from provision.errors import UsageError
 from provision.machines.driver import CONSUL_PORT
-from provision.machines.installing import how_to_install
 
 HTTP_PORT = 8500
 """The port on the loopback interface of every node."""
@@ -133,20 +131,6 @@ def find(cluster: Cluster, node: str | None) -> Node:
             raise UsageError("the cluster has no Consul server", hint="run `provision up`")
         return servers[0]
     return cluster.node(node)
-
-
-def ssh(cluster: Cluster) -> list[str]:
-    """Return the beginning of an ssh command line, to which the node's name can be appended.
-
-    It uses the cluster's ``ssh_config``. ``node_ssh.command`` uses the user's current settings.
-
-    Raises:
-        UsageError: this machine has no ssh client.
-    """
-    client = shutil.which("ssh")
-    if client is None:
-        raise UsageError("this machine has no ssh client", hint=how_to_install("ssh"))
-    return [client, "-F", str(cluster.store.ssh_config)]
 
 
 def _require_tokens(cluster: Cluster) -> ConsulTokens:

@@ -9,7 +9,6 @@ import shlex
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
@@ -20,15 +19,12 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
 from provision.cluster.connections import node_ssh
 from provision.cluster.consul.access import FIND_PROGRAM, find
-from provision.cluster.consul.reconcile import (
-    Reconcile,
-    record_issuer,
-    restarts,
-)
+from provision.cluster.consul.reconcile import Reconcile, record_issuer, restarts
 from provision.cluster.consul.snapshot import origin_of
 from provision.cluster.leaders import consul_leader
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
 from provision.cluster.survey.changes import Effect
+from provision.cluster.swarm import backup
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
 from provision.waiting import attempts
@@ -78,16 +74,6 @@ def save(cluster: Cluster, file: Path) -> str:
             with suppress(MachineError):
                 return _save_once(cluster, server, temporary)
         return _save_once(cluster, server, temporary)
-
-
-def new_file(cluster: Cluster) -> Path:
-    """Return an unused path in the cluster's directory, for a snapshot before a risky change."""
-    folder, name = cluster.store.directory / "backups", f"consul-{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
-    file, number = folder / f"{name}.snap", 1
-    while file.exists():
-        number += 1
-        file = folder / f"{name}-{number}.snap"
-    return file
 
 
 def _save_once(cluster: Cluster, server: Node, file: Path) -> str:
@@ -158,7 +144,7 @@ class SaveSnapshot(Action[Operation]):
         return "save Consul's state in the cluster's directory"
 
     def run(self, operation: Operation, /) -> None:
-        cluster, file = operation.cluster, new_file(operation.cluster)
+        cluster, file = operation.cluster, backup.new_file(operation.cluster, "consul", "snap")
         try:
             save(cluster, file)
         except MachineError as error:

@@ -5,10 +5,9 @@ The old secrets stay valid until all nodes have the new ones.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, TypeVar
+from typing import Any
 
 from provision.access.view import NoAnswer, Node
 from provision.cluster.act.steps import Action
@@ -21,8 +20,6 @@ from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, Operati
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api, consul_security
 from provision.waiting import attempts
-
-Result = TypeVar("Result")
 
 _ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 """The token of anonymous requests. It cannot be removed."""
@@ -70,11 +67,11 @@ class AddGossipKey(Action[Operation]):
 
     def run(self, operation: Operation, /) -> None:
         store, server, key = operation.cluster.store, operation.view.servers[0], new_secret()
-        _change_keyring(operation, server, "POST", key)
+        _keyring(operation, server, "POST", key)
         operation.progress("installed the new gossip key")
         _wait_for_key(operation, server, key)
         store.write_secrets({**store.read_secrets(), GOSSIP_KEY: key})
-        _change_keyring(operation, server, "PUT", key)
+        _keyring(operation, server, "PUT", key)
         operation.progress("all nodes use the new gossip key")
 
 
@@ -86,7 +83,7 @@ class RemoveOldGossipKeys(Action[Operation]):
     def run(self, operation: Operation, /) -> None:
         server, key = operation.view.servers[0], operation.cluster.store.read_secrets()[GOSSIP_KEY]
         for old_key in sorted(_keys(operation, server) - {key}):
-            _change_keyring(operation, server, "DELETE", old_key)
+            _keyring(operation, server, "DELETE", old_key)
         operation.progress("removed the old gossip key")
 
 
@@ -189,26 +186,14 @@ def _wait_for_key(operation: Operation, server: Node, key: str) -> None:
 
 def _keys(operation: Operation, server: Node, *, everywhere: bool = False) -> set[str]:
     """Return the gossip keys, or with ``everywhere`` only those that all members have."""
-    path, action = "/v1/operator/keyring", "list the gossip keys"
-    rings: list[dict[str, Any]] = _retry_keyring(
-        lambda: consul_api.json(operation.view, server, path, action=action)
-    )
     keys_of_rings = [
         {key for key, count in ring["Keys"].items() if not everywhere or count == ring["NumNodes"]}
-        for ring in rings
+        for ring in _keyring(operation, server)
     ]
     return set.intersection(*keys_of_rings) if everywhere else set.union(*keys_of_rings)
 
 
-def _change_keyring(operation: Operation, server: Node, verb: str, key: str) -> None:
-    path, action = "/v1/operator/keyring", "change the gossip keys"
-    body = {"Key": key}
-    _retry_keyring(
-        lambda: consul_api.text(operation.view, server, path, action=action, method=verb, body=body)
-    )
-
-
-def _retry_keyring(request: Callable[[], Result]) -> Result:
+def _keyring(operation: Operation, server: Node, method: str = "GET", key: str = "") -> Any:
     """Repeat a keyring request until all nodes have answered.
 
     Consul asks the nodes through gossip, and a busy node may miss the timeout of a few seconds. It
@@ -217,11 +202,14 @@ def _retry_keyring(request: Callable[[], Result]) -> Result:
     Raises:
         NoAnswer: not all nodes answered in time, or the request was refused.
     """
+    path, action = "/v1/operator/keyring", f"{'change' if key else 'list'} the gossip keys"
+    send, body = (consul_api.text, {"Key": key}) if key else (consul_api.json, None)
     for _ in attempts(SETTLE_TIMEOUT, 1):
         try:
-            return request()
+            return send(operation.view, server, path, action=action, method=method, body=body)
         except NoAnswer as error:
             # "3/4 nodes reported success" is temporary, unlike "reported failure".
             if "nodes reported success" not in error.finding.reason:
                 raise
-    return request()
+            failure = error
+    raise failure

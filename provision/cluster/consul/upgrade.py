@@ -116,12 +116,8 @@ class RecordVersions(Action[Operation]):
         record.renew(operation.cluster, operation.sessions)
         if self.note:
             operation.progress(self.note)
-        return versions(operation.view)
-
-
-def versions(view: ClusterView) -> dict[str, str]:
-    """Return the version of Consul on each node. Raises NoAnswer."""
-    return {node.name: consul_version(view, node) for node in view.nodes}
+        view = operation.view
+        return {node.name: consul_version(view, node) for node in view.nodes}
 
 
 def _version_of_file(operation: Operation, file: Path) -> str:

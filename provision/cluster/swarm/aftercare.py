@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
-
 from provision.access import snapshot
 from provision.access.swarm import answering_manager
-from provision.access.view import ClusterView
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.swarm import restart
-from provision.cluster.swarm.restart_steps import RestartEngine
+from provision.cluster.swarm.comeback import restart_docker
 from provision.errors import MachineError
 from provision.terminal import clean
 from provision.verify.checks import network, network_agents, services
@@ -58,21 +55,14 @@ def mend_networks(operation: Operation) -> None:
             return
         restart.require_allowed(cluster, finding.node, text)
         operation.progress(f"note: {text}; restarting its Docker")
-        RestartEngine(finding.node).run(operation)
+        with restart.out_of_service(operation, node := cluster.node(finding.node)):
+            restart_docker(operation, node)
         restarted.add(finding.node)
 
 
 def revive_services(operation: Operation) -> None:
     """Start the services that stopped with their node, and that Swarm takes for finished."""
-    start_stopped(operation.view, operation.progress)
-
-
-def start_stopped(
-    view: ClusterView, progress: Callable[[str], None], only: Collection[str] = ()
-) -> bool:
-    """Do so for some or all services, and return whether any was stopped."""
-    names = [name for name in services.stopped_services(view) if not only or name in only]
-    for name in names:
+    view = operation.view
+    for name in services.stopped_services(view):
         replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
-        progress(clean(f"note: started service {name} again"))
-    return bool(names)
+        operation.progress(clean(f"note: started service {name} again"))

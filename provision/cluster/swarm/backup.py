@@ -19,11 +19,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from itertools import islice
+from itertools import count, islice
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
-from provision.access.swarm import Member, members, swarm_of
+from provision.access.swarm import Member, members
 from provision.access.view import NoAnswer, Node
 from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
@@ -130,19 +130,18 @@ def copy_live(operation: Operation, state: IO[bytes], node: Node | None = None) 
     return about
 
 
-def new_file(cluster: Cluster) -> Path:
-    """Return the path of a new backup in the cluster's directory."""
-    time_of_backup = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
-    return cluster.store.directory / "backups" / f"swarm-{time_of_backup}.tar.gz"
+def new_file(cluster: Cluster, subject: str = "swarm", suffix: str = "tar.gz") -> Path:
+    """Return an unused path in the cluster's directory, for a backup before a risky change."""
+    stem = cluster.store.directory / "backups" / f"{subject}-{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
+    files = (Path(f"{stem}-{n}.{suffix}" if n > 1 else f"{stem}.{suffix}") for n in count(1))
+    return next(file for file in files if not file.exists())
 
 
 def _members(operation: Operation) -> list[Member]:
     """Return the swarm's nodes, or an empty list if there is no quorum."""
     for manager in operation.view.managers:
-        try:
+        with suppress(NoAnswer):
             return members(operation.view, manager)
-        except NoAnswer:
-            continue
     return []
 
 
@@ -161,7 +160,7 @@ def _choose_manager(operation: Operation, swarm_members: Sequence[Member]) -> No
 
 def _collect_metadata(operation: Operation, node: Node, swarm_members: Sequence[Member]) -> About:
     info = operation.view.engine(node, "ask its Docker Engine").get("/info")
-    identity = read_identity(operation, node)
+    identity = read_identity(operation, node, info["DockerRootDir"])
     if identity is None or identity.role != MANAGER_ROLE:
         raise UsageError(
             f"{node.name} is not a manager of a swarm",
@@ -172,7 +171,7 @@ def _collect_metadata(operation: Operation, node: Node, swarm_members: Sequence[
         swarm=identity.swarm,
         node=identity.node,
         host=node.name,
-        address=str(swarm_of(operation.view, node).get("NodeAddr") or node.address),
+        address=str((info.get("Swarm") or {}).get("NodeAddr") or node.address),
         engine=str(info.get("ServerVersion")),
         taken=datetime.now(UTC).isoformat(timespec="seconds"),
         nodes=sorted(member.name for member in swarm_members),
@@ -376,14 +375,9 @@ def _read_archive(archive: bytes) -> tuple[list[str], dict[str, bytes]]:
                 names.append(member.name)
                 if member.name != _METADATA_FILE:
                     _require_state_path(member)
-                if not member.isreg():
-                    continue
-                file = tar.extractfile(member)
-                assert file is not None
                 is_required = member.name in (_METADATA_FILE, *_REQUIRED_FILES)
-                while chunk := file.read(1 << 20):
-                    if is_required:
-                        contents[member.name] = contents.get(member.name, b"") + chunk
+                if is_required and member.size and (file := tar.extractfile(member)):
+                    contents[member.name] = file.read()
                 if member.name == _METADATA_FILE:
                     # A later format may have other files, which must not count as damage.
                     _parse_metadata(contents.get(_METADATA_FILE, b""))

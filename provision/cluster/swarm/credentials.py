@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from provision import hostport
-from provision.access.swarm import answering_manager, node_name
+from provision.access.swarm import answering_manager, node_name, node_rows
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation
 from provision.errors import MachineError
@@ -61,8 +61,6 @@ def mask(token: str) -> str:
 ROTATION_TIMEOUT = 300.0
 """Seconds to wait for all nodes to get a certificate from the new authority."""
 
-_ISSUER_KEYS = ("CertIssuerPublicKey", "CertIssuerSubject")
-
 
 def rotate_authority(operation: Operation) -> None:
     """Create a new certificate authority (CA), and wait until all nodes use only that one.
@@ -101,21 +99,20 @@ def _wait_for_certificates(operation: Operation, manager: Node) -> None:
     for elapsed in attempts(ROTATION_TIMEOUT):
         try:
             settings = swarm_settings(operation.view, manager)
-            rows = operation.view.engine(manager, "list the swarm's nodes").get("/nodes")
+            rows = node_rows(operation.view, manager)
         except NoAnswer:  # The managers may be electing a leader after they got new certificates.
             if elapsed >= ROTATION_TIMEOUT:
                 raise
             continue
-        missing = [
-            node_name(operation.view.nodes, r) for r in rows if not _has_certificate(r, settings)
-        ]
+        waiting = _outdated(rows, settings, "CertIssuerPublicKey", "CertIssuerSubject")
+        missing = [node_name(operation.view.nodes, row) for row in waiting]
         if len(rows) - len(missing) > reported_count:
             reported_count = len(rows) - len(missing)
             operation.progress(
                 f"{reported_count} of {len(rows)} nodes have a certificate of the new CA"
             )
         in_progress = settings.get("RootRotationInProgress")
-        if not missing and not in_progress and all(_trusts_ca(row, settings) for row in rows):
+        if not missing and not in_progress and not _outdated(rows, settings, "TrustRoot"):
             return
         if elapsed >= ROTATION_TIMEOUT:
             raise MachineError(
@@ -126,16 +123,11 @@ def _wait_for_certificates(operation: Operation, manager: Node) -> None:
             )
 
 
-def _has_certificate(row: dict[str, Any], settings: dict[str, Any]) -> bool:
-    """Return whether a node has a certificate from the swarm's current CA."""
-    certificate = row["Description"].get("TLSInfo") or {}
-    return all(certificate.get(key) == settings["TLSInfo"].get(key) for key in _ISSUER_KEYS)
-
-
-def _trusts_ca(row: dict[str, Any], settings: dict[str, Any]) -> bool:
-    """Return whether a node trusts only the swarm's current CA."""
-    certificate = row["Description"].get("TLSInfo") or {}
-    return bool(certificate.get("TrustRoot") == settings["TLSInfo"].get("TrustRoot"))
+def _outdated(rows: Sequence[Any], settings: Mapping[str, Any], *keys: str) -> list[Any]:
+    """Return the nodes whose ``TLSInfo`` differs from that of the swarm's current CA."""
+    current = settings["TLSInfo"]
+    infos = ((row, row["Description"].get("TLSInfo") or {}) for row in rows)
+    return [row for row, info in infos if any(info.get(key) != current.get(key) for key in keys)]
 
 
 def swarm_settings(view: ClusterView, manager: Node) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from provision import hostport
-from provision.access.swarm import Member, members, swarm_of
+from provision.access.swarm import Member, members, node_rows, swarm_of
 from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
 from provision.agent import health, swarm_lock
 from provision.agent.docker.service_state import by_replica, is_job
@@ -403,27 +403,20 @@ def remove_members(
 
 def is_manager(operation: Operation, node: Node) -> bool:
     """Return whether a node is a manager, with or without a leader."""
-    try:
+    with suppress(NoAnswer):
         return bool(swarm_of(operation.view, node).get("ControlAvailable"))
-    except NoAnswer:
-        return False
+    return False
 
 
 def has_leader(operation: Operation, node: Node) -> bool:
     """Return whether a node is a manager that is connected to a leader."""
-    try:
-        return is_manager(operation, node) and bool(
-            operation.view.engine(node, "list the swarm's nodes").get("/nodes")
-        )
-    except NoAnswer:
-        return False
+    with suppress(NoAnswer):
+        return is_manager(operation, node) and bool(node_rows(operation.view, node))
+    return False
 
 
 def _leads(operation: Operation, node: Node) -> bool:
-    try:
+    with suppress(NoAnswer):
         own_id = swarm_of(operation.view, node).get("NodeID")
-        return any(
-            member.leader and member.id == own_id for member in members(operation.view, node)
-        )
-    except NoAnswer:
-        return False
+        return any(entry.leader and entry.id == own_id for entry in members(operation.view, node))
+    return False

@@ -17,7 +17,6 @@ from provision.cluster.survey.effects import of_temporary_containers
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm import restart
-from provision.cluster.swarm.comeback import restart_docker
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, look_at
 from provision.errors import MachineError, ProvisionError
 from provision.verify.checks.base import Check
@@ -112,28 +111,6 @@ class AwaitChecks(Action[Operation]):
                     f"the cluster has not recovered {SETTLE_TIMEOUT:g} s after the restart:{lines}",
                     hint="run `provision status` for details, and try again once it passes",
                 )
-
-
-@dataclass(frozen=True, slots=True)
-class RestartEngine(Action[Operation]):
-    """Restart a node's Docker while the node is out of service."""
-
-    node: str
-    expected: Sequence[Effect] = ()
-
-    def describe(self) -> str:
-        return f"restart Docker on {self.node}"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
-
-    def look_again(self, operation: Operation, /) -> Sequence[Effect]:
-        return effects_of(look_at(operation, [self.node]), self.node)
-
-    def run(self, operation: Operation, /) -> None:
-        node = operation.cluster.node(self.node)
-        with restart.out_of_service(operation, node, announced=self.expected):
-            restart_docker(operation, node)
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,6 +20,7 @@ from provision.cluster.placement import hold, pins, returning
 from provision.cluster.survey.changes import Effect
 from provision.cluster.swarm import aftercare
 from provision.cluster.swarm.backup import About
+from provision.cluster.swarm.credentials import swarm_settings
 from provision.cluster.swarm.recover import forget, remove_members
 from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root
 from provision.errors import MachineError
@@ -174,8 +175,7 @@ def _write_snapshot(operation: Operation, node: Node) -> None:
     all of them. If the new manager has this address itself, it never catches up, and a swarm with
     two managers loses its quorum. This happens with Docker 20.10 and 26.1.
     """
-    spec = operation.view.engine(node, "read the swarm's settings").get("/swarm")["Spec"]
-    previous = spec.get("Raft") or {}
+    previous = swarm_settings(operation.view, node)["Spec"].get("Raft") or {}
 
     def configure(interval: int, retained: int) -> None:
         args = {"snapshot_interval": interval, "log_entries_for_slow_followers": retained}
