@@ -16,6 +16,7 @@ from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import NoAnswer, Node
 from provision.agent import restart as agent
 from provision.agent.spec import FALSE_WORDS
+from provision.cluster.act import late_lock
 from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import setting
@@ -102,6 +103,7 @@ def configure(
         # This comes after the playbook, which may repair what kept an Engine from starting.
         for node in interrupted(operation.view, names):
             if node.name not in outdated.nodes:
+                late_lock.take()
                 _finish(operation, node, wait)
     only_docker = {"install": "docker", "monitoring": "tls"}.get(playbook, playbook)
     restart_engines(operation, outdated.nodes, only_docker, wait=wait)
@@ -197,6 +199,7 @@ def out_of_service(
         MachineError: the restart is refused, or something does not come back.
         NoAnswer: a node stopped answering before anything was changed.
     """
+    late_lock.take()
     survey, manager = _look(operation, node, wait)
     plan = fates(survey, node.name)
     if not force and not interrupted(operation.view, [node.name]):
