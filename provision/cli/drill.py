@@ -111,7 +111,12 @@ def command(
         reports = [_restore(ctx, observer, is_quiet=is_json_output, **restore)]
     else:
         reports = run_drills(
-            settings(ctx).workspace, settings(ctx).cluster, drills, node=node, observer=observer
+            settings(ctx).workspace,
+            settings(ctx).cluster,
+            drills,
+            node=node,
+            observer=observer,
+            progress=lambda machine, line: click.echo(line, err=True),
         )
     passed = all(result.passed for result in reports)
     documents = [with_old_keys("drill", result.document()) for result in reports]

@@ -31,6 +31,7 @@ from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.interruption import of_engine, of_tasks
 from provision.cluster.survey.model import Survey
 from provision.errors import UsageError
+from provision.machines.driver import Progress
 from provision.transport.pool import SessionPool
 
 DRILLS: Mapping[str, Drill] = {
@@ -60,6 +61,7 @@ def run_drills(
     *,
     node: str | None = None,
     observer: Observer | None = None,
+    progress: Progress = lambda machine, line: None,
 ) -> list[Report]:
     """Run drills one after another until one fails, because each drill needs a healthy cluster.
 
@@ -67,6 +69,7 @@ def run_drills(
 
     Parameters:
         node: the node on which to cause the fault. None lets each drill choose.
+        progress: gets the lines outside of drills, such as who has the cluster's lock.
 
     Raises:
         UsageError: the cluster or node does not exist, the cluster does not allow drills, or
@@ -96,7 +99,7 @@ def run_drills(
 
     with _signals_as_interrupt():
         # The cluster's variables are the consent. The output is the observer's, and may be JSON.
-        execute(workspace, name, plan, consent=Consent(yes=True))
+        execute(workspace, name, plan, consent=Consent(yes=True), progress=progress)
     return reports
 
 

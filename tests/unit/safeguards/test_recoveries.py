@@ -7,6 +7,7 @@ import pytest
 
 from provision.agent.engine_api import Engine
 from provision.agent.swarm_lock import PREFIX
+from provision.cluster import journal
 from provision.cluster.credentials import consul_tls
 from provision.cluster.drills import run as drills
 from provision.cluster.drills.drill import Report
@@ -97,5 +98,7 @@ def test_a_drill_is_planned_and_its_report_stays_json(shop, monkeypatch):
     assert "stop: service shop_db on lab-node-2" in shop.run("drill node-loss --node 2 --check")
     assert "shop_db" not in shop.run("drill node-loss --node 3 --check")
     assert json.loads(shop.run("drill node-loss --json -"))["passed"]
+    journal.RESTORE.write(shop.store)
+    assert "the restore of the swarm is not finished" in shop.run("drill node-loss --check")
     shop.failing_checks = [swarm.nodes.name]
     shop.refuse("drill node-loss --check", "not healthy before the drill", 1)
