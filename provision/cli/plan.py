@@ -107,7 +107,7 @@ def command(
     name = settings(ctx).cluster
     request, arguments = up_arguments(ctx, options)
     result = plan(settings(ctx).workspace, name, request, **arguments, progress=_show_waits)
-    if any(effect.destroys for effect in result.effects):
+    if result.reduces:
         settings(ctx).refuse_loss()
     if as_json:
         click.echo(json.dumps(_document(name, result), indent=2))

@@ -24,7 +24,14 @@ from provision.cluster.planning import inventory_plan
 from provision.cluster.planning.driver_choice import remove_failed_attempt
 from provision.cluster.planning.machine_plan import plan_machines
 from provision.cluster.planning.machine_steps import Setup, SetupStep
-from provision.cluster.planning.plan import Plan, Proposal, propose, with_dry_run
+from provision.cluster.planning.plan import (
+    Plan,
+    Proposal,
+    executable,
+    propose,
+    with_changes,
+    with_dry_run,
+)
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
 from provision.cluster.survey import versions
@@ -115,14 +122,17 @@ def up(
             project=project,
             variables=variables,
             progress=execution.progress,
-            wait=wait,
         )
         raise_failures(proposal.failures, "cannot be adopted")
+        proposal = executable(proposal, sessions, wait)
         cluster = execution.cluster = proposal.cluster
         plan, was_approved = proposal.plan, any(earlier.needs_approval for earlier in plans)
         is_shown = execution.check or (plan.needs_approval and not was_approved)
         if is_shown and install:
             plan = with_dry_run(proposal, sessions)
+        elif plans:  # The slow dry run is not repeated, but its restarts are still due.
+            restarts = [change for change in plans[-1].changes if change.verb == "restart"]
+            plan = with_changes(plan, restarts, proposal.survey)
         silent = [*plan.nodes("create"), *proposal.survey.silent]
         record = versions.prepare(cluster, sessions, skip=silent, check=True) if install else None
         if is_shown and approve:

@@ -18,6 +18,7 @@ from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.data import saved_volumes
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.model.shape import Shape, request_of
@@ -46,7 +47,14 @@ from provision.cluster.survey import (
 )
 from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.changes import Change, Effect
-from provision.cluster.survey.look import PARTS, SECTIONS, look, split_by_state, surviving_disks
+from provision.cluster.survey.look import (
+    PARTS,
+    SECTIONS,
+    look,
+    split_by_state,
+    surviving_disks,
+    with_disks,
+)
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.errors import ProvisionError
@@ -164,7 +172,7 @@ def plan(
     If all machines stay as they are, the plan also contains the changes of `bootstrap`.
 
     Raises:
-        UsageError: `up` would refuse.
+        UsageError: `up` would refuse the request. A cluster that needs a repair gets a warning.
     """
     with SessionPool() as sessions, convert_no_answer():
         proposal = propose(
@@ -178,6 +186,10 @@ def plan(
             variables=variables,
             progress=progress,
         )
+        try:
+            proposal = executable(proposal, sessions)
+        except ProvisionError as obstacle:
+            proposal = replace(proposal, plan=_despite(proposal, obstacle))
         result = with_dry_run(proposal, sessions) if install else proposal.plan
         return replace(result, failures=proposal.failures)
 
@@ -193,7 +205,6 @@ def propose(
     project: ProjectFile | None,
     variables: Mapping[str, Any] | None,
     progress: Progress = lambda machine, line: None,
-    wait: float = DRAIN_TIMEOUT,
 ) -> Proposal:
     """Survey the nodes and the new servers, and plan the way to the declared cluster.
 
@@ -244,10 +255,6 @@ def propose(
     server_addresses = addresses.assign(preview, survey, cluster.endpoints, install=install)
     refuse(preview, survey, install=install)
     inventory_plan.refuse(present, preview, survey)
-    if present and not store.imported.exists():
-        docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(store))
-        if cluster.has_consul and not declaration.insecure_consul:
-            docker_tls.refuse_lost_key(consul_tls.files_of(store), consul_tls.LOST_KEY_HINT)
     restarting = {change.node for change in resizes if change.program}
     resize.refuse_too_small(
         preview, sessions, survey, [m for m in machines if m.name in restarting]
@@ -259,16 +266,9 @@ def propose(
     result = compare(before, cluster.declaration, states)
     if present and before and before.has_consul and not cluster.has_consul:
         refuse_running_agents(inventory_plan.carry(present, cluster), sessions)
-    departures: Sequence[Action[Operation]] = ()
-    if present and result.reduces:
-        saved = Operation(inventory_plan.carry(present, cluster), sessions, partial(progress, ""))
-        promoted, demoted, removed = map(result.nodes, ("promote", "demote", "remove"))
-        membership = Request(promoted, demoted, removed, force_cost=True, wait=wait)
-        departures = membership_plan(saved, membership)
     if present:
-        losses = [effect for action in departures for effect in action.effects()]
         returning = _of_lost_machines(present, machines, survey, result.nodes("create"))
-        result = replace(result, effects=[*losses, *returning])
+        result = replace(result, effects=list(returning))
     changes = [_with_contents(change, survey) for change in result.changes]
     changes += resizes
     changes += [*_undeclared(cluster, request), *inventory_plan.changes(present, preview)]
@@ -283,7 +283,7 @@ def propose(
         result = replace(result, warnings=list(warnings))
     ignored = inventory_plan.warnings(preview, request)
     result = replace(result, warnings=[*ignored, *result.warnings])
-    result = _with_changes(replace(result, changes=[], addresses=server_addresses), changes, survey)
+    result = with_changes(replace(result, changes=[], addresses=server_addresses), changes, survey)
     specs = [
         replace(spec, options={**spec.options, "host-key": new_servers[spec.name].host_keys[0]})
         if spec.name in new_servers
@@ -291,7 +291,42 @@ def propose(
         for spec in cluster.declaration.specs()
     ]
     specs = [_with_addresses(spec, preview) for spec in specs]
-    return Proposal(result, survey, cluster, present, choice, specs, failures, departures)
+    return Proposal(result, survey, cluster, present, choice, specs, failures)
+
+
+def executable(proposal: Proposal, sessions: SessionPool, wait: float = DRAIN_TIMEOUT) -> Proposal:
+    """Return a proposal with the steps and effects of its departures.
+
+    Raises:
+        ProvisionError: the cluster needs a repair first, because it lacks a quorum or a key.
+    """
+    result, present, cluster = proposal.plan, proposal.present, proposal.cluster
+    if present and not cluster.store.imported.exists():
+        docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(cluster.store))
+        if cluster.consul:
+            docker_tls.refuse_lost_key(consul_tls.files_of(cluster.store), consul_tls.LOST_KEY_HINT)
+    if not (present and result.reduces):
+        return proposal
+    saved = Operation(inventory_plan.carry(present, cluster), sessions, lambda line: None)
+    promoted, demoted, removed = map(result.nodes, ("promote", "demote", "remove"))
+    request = Request(promoted, demoted, removed, force_cost=True, wait=wait)
+    with convert_no_answer():
+        departures = membership_plan(saved, request)
+    losses = [effect for action in departures for effect in action.effects()]
+    result = replace(result, effects=list(dict.fromkeys([*losses, *result.effects])))
+    return replace(proposal, plan=result, departures=departures)
+
+
+def _despite(proposal: Proposal, obstacle: ProvisionError) -> Plan:
+    """Return a plan that cannot run yet, with the losses that the nodes and their disks show."""
+    result, present, losses = proposal.plan, proposal.present, []
+    if present and (leaving := result.nodes("remove")):
+        survey = with_disks(proposal.survey, present, _machines(present, present), leaving)
+        effects.refuse_stranded(survey, leaving)
+        losses = effects.of_removal(survey, leaving)
+        losses += saved_volumes.of_removal(present.store, leaving)
+    warnings = [*result.warnings, f"`up` would refuse this plan: {obstacle.message}"]
+    return replace(result, effects=[*losses, *result.effects], warnings=warnings)
 
 
 def _of_lost_machines(
@@ -373,12 +408,12 @@ def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
         parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
         changes += playbook_changes(cluster, sessions, nodes, parts, "update")
     changes += [*_switches(cluster, result.new), *differences]
-    result = _with_changes(result, changes, proposal.survey)
+    result = with_changes(result, changes, proposal.survey)
     variables = changed_variables(present, proposal.cluster) if result.changes else {}
     return replace(result, variables=variables)
 
 
-def _with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:
+def with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:
     """Return a plan with more changes, and with their effects."""
     all_changes, all_effects = list(plan.changes), list(plan.effects)
     for change in changes:

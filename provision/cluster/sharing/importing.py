@@ -26,7 +26,6 @@ from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing import routes, sealed
 from provision.cluster.sharing.exporting import CLUSTER_KEY, Bundle
 from provision.cluster.sharing.ssh_keys import find_private_key
-from provision.cluster.survey.changes import Effect
 from provision.errors import UsageError
 from provision.located import dump_data
 from provision.machines.driver import Endpoint
@@ -92,8 +91,7 @@ def import_cluster(
     def plan(execution: Execution) -> list[Step]:
         execution.cleanup.enter_context(linked(execution.store))
         _refuse_overwrite(execution.store, bundle, take_over=take_over)
-        is_home = execution.store.state_file.exists() and not execution.store.imported.exists()
-        return [_Import(bundle, ssh_key, take_over, is_home).bound(execution.store)]
+        return [_Import(bundle, ssh_key, take_over).bound(execution.store)]
 
     imported: Imported = execute(workspace, name, plan)
     return imported
@@ -109,15 +107,11 @@ class _Import(Action[ClusterStore]):
     bundle: Bundle = dataclasses.field(repr=False)
     ssh_key: Path | None
     take_over: bool
-    is_home: bool
 
     reach = Reach.WORKSPACE
 
     def describe(self) -> str:
         return f"{'take over' if self.take_over else 'import'} cluster {self.bundle.state.cluster}"
-
-    def effects(self) -> Sequence[Effect]:
-        return [Effect("replace", "the", "cluster's state in this workspace")] * self.is_home
 
     def run(self, store: ClusterStore, /) -> Imported:
         save = _take_over if self.take_over else _import_as_guest

@@ -115,3 +115,33 @@ def test_up_keeps_a_temporary_volume_that_appears_before_a_restart(lab, monkeypa
     with lab.at("true", lambda: losses.append(loss)):
         assert "will be deleted: volume late" in lab.run("up", 2)
     assert not lab.seen("play install")
+
+
+def test_a_plan_names_the_losses_of_a_cluster_without_a_quorum(shop):
+    shop[1].power(on=False)
+    output = shop.run("plan --nodes 1")
+    assert "will be deleted: volume data" in output
+    assert "`up` would refuse this plan" in output
+    shop.refuse("up --nodes 1 --check", "lab-node-1", 1)
+
+
+def test_another_project_reads_a_plan_without_removals_and_takes_over(lab, monkeypatch):
+    monkeypatch.setenv("PROVISION_PASSPHRASE", "only for these tests")
+    lab.run("up")
+    lab.run("cluster export file")
+    change = Change("apply", lab[1].name, "new from the inventory")
+    monkeypatch.setattr("provision.cluster.planning.inventory_plan.changes", lambda *_: [change])
+    other = OtherProject(lab.store, lab.folder, is_apart=False)
+    monkeypatch.setattr(OtherProject, "of", lambda store: other)
+    monkeypatch.setattr("provision.cluster.gate.other_project.is_meant", lambda *_: False)
+    lab.refuse("up --yes", "belongs to the project")
+    assert change.details in lab.run("plan")
+    lab.run("cluster import file --take-over")
+
+
+def test_the_second_plan_keeps_the_restarts_that_a_dry_run_has_found(lab, monkeypatch):
+    lab.outdated = [lab[2].name]
+    loss = Effect("delete", "volume", "late", lab[2].name, loses_data=True)
+    monkeypatch.setattr(machine_steps, "of_temporary_containers", lambda *_: [loss])
+    with pytest.raises(UsageError, match="volume late"):
+        shrink(lab, lambda question: None)
