@@ -17,6 +17,7 @@ from provision import grouping
 from provision.access import ports
 from provision.access.view import Finding, NoAnswer, Node
 from provision.agent import port_rules
+from provision.agent.aptget import LOCK_TIMEOUT
 from provision.agent.port_rules import SERVICE
 from provision.agent.survey.network import TABLE
 from provision.cluster.cluster import Cluster, call_module
@@ -173,9 +174,8 @@ def remove(
     """Remove the rules from servers that leave the cluster. A failure is only a warning."""
     view = cluster.view(sessions)
     nodes = [node for node in view.nodes if node.name in names]
-    for finding in view.ask_each(nodes, lambda n: view.call(n, port_rules.remove, action=_REMOVAL))[
-        1
-    ]:
+    _, findings = view.ask_each(nodes, lambda n: view.call(n, port_rules.remove, action=_REMOVAL))
+    for finding in findings:
         progress(
             finding.node,
             f"warning: it {finding.problem} ({finding.reason}); if it has one, run `systemctl "
@@ -194,9 +194,11 @@ def follow_removal(cluster: Cluster, sessions: Sessions, progress: Progress) -> 
 
 def _install_nft(cluster: Cluster, sessions: Sessions, name: str) -> str:
     """Return why that has failed, or "". The package lists are updated only if necessary."""
+    package = {"name": "nftables", "install_recommends": False, "lock_timeout": LOCK_TIMEOUT}
+    target, become = cluster.target(name), cluster.become(name)
     for update in (False, True):
-        args = {"name": "nftables", "install_recommends": False, "update_cache": update}
-        result = call_module(sessions, cluster.target(name), "apt", args, 900, cluster.become(name))
+        args = {**package, "update_cache": update}
+        result = call_module(sessions, target, "apt", args, 3 * LOCK_TIMEOUT, become)
         if not result.get("failed"):
             return ""
     return str(result.get("msg"))

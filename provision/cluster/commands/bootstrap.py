@@ -31,6 +31,7 @@ from provision.cluster.swarm.placement import look_at
 from provision.errors import Unreachable, UsageError
 from provision.report.command_output import CommandOutput
 from provision.verify.checks import network_agents
+from provision.verify.checks.formation import is_consul_unformed
 
 
 def bootstrap(
@@ -109,7 +110,11 @@ def _observe(
 ) -> Observed:
     """Read the nodes. This needs no quorum, and lists services only if some would be affected."""
     view, store = operation.view, operation.cluster.store
-    states = _installed_nodes(view)
+    # A hung Engine must not delay the repair of Consul.
+    asks_docker = "swarm" in parts or is_consul_unformed(view)
+    states = _installed_nodes(
+        view, ["dockerd", "consul_agent"] if asks_docker else ["consul_agent"]
+    )
     swarms = {node: state.docker.swarm for node, state in states.items()}
     working = [n for n, s in swarms.items() if s.get("ControlAvailable") and not s.get("Error")]
     restarting, draining, unfinished = list[str](), list[str](), False
@@ -138,11 +143,11 @@ def _observe(
     )
 
 
-def _installed_nodes(view: ClusterView) -> dict[Node, snapshot.NodeState]:
-    """Raise an error unless every node answers and has Docker and, if it is declared, Consul."""
-    states, findings = view.ask_each(
-        view.nodes, lambda node: snapshot.of(view, node, "dockerd", "consul_agent")
-    )
+def _installed_nodes(
+    view: ClusterView, programs: Sequence[snapshot.Part]
+) -> dict[Node, snapshot.NodeState]:
+    """Raise an error unless every node answers and has those of the programs that it needs."""
+    states, findings = view.ask_each(view.nodes, lambda node: snapshot.of(view, node, *programs))
     findings += [
         Finding(node.name, "lacks Docker or Consul" if node.consul else "lacks Docker")
         for node, state in states.items()

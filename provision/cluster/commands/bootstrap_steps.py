@@ -99,7 +99,7 @@ class BootstrapStep(Action[BootstrapContext]):
         return self.expected
 
     def on(self, context: BootstrapContext) -> Step:
-        step = self.bound(context)
+        step = self.bound(context, terminal_only=True)
         dry_run = step.run if self.has_check_mode else lambda: None
         return dataclasses.replace(step, disturbs=self.locks, dry_run=dry_run)
 

@@ -77,7 +77,7 @@ def grant(
     """
 
     def plan(execution: Execution) -> list[Step]:
-        execution.cluster.require_machines()
+        execution.operation(Operation, complete=True)
         grants = Grants(execution.store)
         is_trusted = grants.require_valid(person, ssh_keys) or grants.has_spare
         update = _update(execution, restarts=not is_trusted)
@@ -168,6 +168,7 @@ class _UpdateNodes(Action[Operation]):
     expected: Sequence[Effect]
 
     disturbs = False
+    repairs = True  # A restart that cannot be finished must not leave a person's keys in place.
 
     def describe(self) -> str:
         return "update the SSH keys and the accepted authorities on all nodes"

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from provision.cluster import journal
+from provision.cluster.gate import unfinished
 from provision.cluster.gate.executor import Execution
 from provision.cluster.gate.other_project import OtherProject
 from provision.cluster.planning import machine_steps
@@ -145,3 +146,23 @@ def test_the_second_plan_keeps_the_restarts_that_a_dry_run_has_found(lab, monkey
     monkeypatch.setattr(machine_steps, "of_temporary_containers", lambda *_: [loss])
     with pytest.raises(UsageError, match="volume late"):
         shrink(lab, lambda question: None)
+
+
+def test_the_repair_of_consul_asks_no_engine(unformed):
+    unformed.form(consul=True)
+    unformed.run("bootstrap consul")
+    assert not unformed.seen("GET /info")
+
+
+def test_a_grant_creates_no_key_for_a_cluster_whose_secrets_are_lost(lab):
+    lab.store.secrets.unlink()
+    lab.refuse("cluster grant ann", "cluster reclaim")
+    assert not lab.store.private_key.exists()
+
+
+def test_unfinished_work_does_not_block_a_revocation(lab, monkeypatch):
+    monkeypatch.setattr("provision.cluster.sharing.access._check_nodes", lambda *_, **__: [])
+    lab.run("cluster grant ann")
+    work = unfinished.Work("a restart", "bootstrap", lambda _: pytest.fail("it cannot be finished"))
+    monkeypatch.setattr(unfinished, "read", lambda *_: [work])
+    lab.run("cluster revoke ann --no-rotate")
