@@ -24,7 +24,7 @@ from provision.cluster.gate import caller
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.request import apply
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.data import drill_cluster
+from provision.data import copied_settings, drill_cluster
 from provision.data.contents import Backup
 from provision.data.rebuilding import START_TIMEOUT, Rebuilding
 from provision.data.restic import Repository
@@ -164,7 +164,7 @@ class _Drill:
         request = replace(request, subnet=str(next(subnets)))
         names = successors(saved.declaration, apply(request, name))
         copy = Rebuilding(execution, saved, names, self._output, self._variables)
-        files, omitted = drill_cluster.settings(saved)
+        files, omitted = copied_settings.for_drill(saved)
         details = copy.details()
         details.insert(1, f"age of the data: {self._age // 3600} h {self._age // 60 % 60} min")
         if omitted := omitted - self._variables.keys():

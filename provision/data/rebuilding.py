@@ -34,7 +34,7 @@ from provision.cluster.survey.interruption import of_engine
 from provision.cluster.survey.look import surviving_disks
 from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.up import up
-from provision.data import contents
+from provision.data import contents, copied_settings
 from provision.data.contents import Backup
 from provision.data.restic import Repository
 from provision.data.saved_cluster import SavedCluster, request_for, successors
@@ -112,8 +112,11 @@ def rebuild(
         )
         if "data" not in completed:
             rebuilding.refuse_swarms(proposal)
-        details = rebuilding.details()
+        details, files = rebuilding.details(), saved.files
         if saved.backup.entry.cluster != name:
+            files, omitted = copied_settings.for_copy(saved)
+            if omitted and is_new:
+                details.append(f"note: the copy does not use {', '.join(sorted(omitted))}")
             details.append(
                 "warning: the copy has the original's secrets and settings, and its services reach "
                 "the same servers; `provision drill restore` tries a backup in isolation"
@@ -121,7 +124,7 @@ def rebuild(
         return [
             Step(
                 f"set up {', '.join(new.names)}",
-                partial(rebuilding.set_up, request, saved.files if is_new else {}, **arguments),
+                partial(rebuilding.set_up, request, files if is_new else {}, **arguments),
                 list(rebuilding.effects(proposal)),
                 details,
                 f"Rebuild cluster '{name}' from this backup?",

@@ -28,7 +28,7 @@ ADDRESS_VARIABLES = ("ansible_host", "ansible_ssh_host", "ansible_connection")
 """The variables that can send a node's tasks to another machine."""
 
 _OTHER_SERVERS = ("consul_statsd_address", "docker_cluster_store", *ADDRESS_VARIABLES)
-_JOIN_KEYS = ("retry_join", "retry_join_wan", "start_join", "start_join_wan", "primary_gateways")
+JOIN_KEYS = ("retry_join", "retry_join_wan", "start_join", "start_join_wan", "primary_gateways")
 _ENGINE_OPTIONS = ("engine", "engine-certificates")
 _TERMINATION = (signal.SIGTERM, signal.SIGHUP)
 _LEASES = "throwaways"
@@ -152,8 +152,8 @@ def declare(file: ProjectFile, options: Mapping[str, Any]) -> tuple[ProjectFile,
     omitted += ["subnet"] if shape.pop("subnet", None) else []
     omitted += [key for key in _OTHER_SERVERS if variables.pop(key, None)]
     if isinstance(config := variables.get("consul_extra_config"), Mapping):
-        omitted += [key for key in _JOIN_KEYS if key in config]
-        variables["consul_extra_config"] = {k: v for k, v in config.items() if k not in _JOIN_KEYS}
+        omitted += [key for key in JOIN_KEYS if key in config]
+        variables["consul_extra_config"] = {k: v for k, v in config.items() if k not in JOIN_KEYS}
     is_static = file.driver == "static" or (bool(file.servers) and file.driver is None)
     driver_options = {} if is_static else dict(file.driver_options)
     omitted += [key for key in _ENGINE_OPTIONS if driver_options.pop(key, None)]

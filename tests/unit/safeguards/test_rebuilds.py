@@ -167,3 +167,22 @@ def test_a_rebuild_keeps_the_read_only_files_of_a_server(lab):
     lab[3].put("/srv/certs", "renewed")
     lab.run(REBUILD)
     assert lab[3].rows("/srv/certs") == {"old", "renewed"}
+
+
+def test_only_a_copy_loses_the_settings_that_lead_to_the_original(unformed):
+    lab, file = unformed, "group_vars/all/own.yml"
+    settings = """
+        ansible_host: the-original
+        swarm_advertise_address: the-original
+        consul_extra_config: {retry_join: [the-original], log_level: !unsafe debug}
+    """
+    lab.form(nodes=1)
+    lab.store.write_file(lab.store.directory / file, settings)
+    backup = lab.run("cluster backup").partition("saved backup ")[2][:8]
+    lab.run("down --yes")
+    output = lab.run(f"--cluster copy {REBUILD} --backup {backup}")
+    assert "does not use ansible_host, retry_join, swarm_advertise_address" in output
+    copied = (lab.store.directory.with_name("copy") / file).read_text()
+    assert "the-original" not in copied and "log_level: !unsafe" in copied
+    lab.run(REBUILD)
+    assert (lab.store.directory / file).read_text() == settings
