@@ -9,13 +9,14 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from provision.cluster.act.steps import Reach, Step
+from provision.cluster.act.steps import Action, Step
 from provision.cluster.commands.throwaway import throwaway
 from provision.cluster.connections import node_ssh
 from provision.cluster.drills.drill import DrillCheck, Moment, Report
@@ -26,7 +27,8 @@ from provision.cluster.model.request import apply
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.data import copied_settings, drill_cluster
 from provision.data.contents import Backup
-from provision.data.rebuilding import START_TIMEOUT, Rebuilding
+from provision.data.rebuild_steps import AwaitServices, Rebuilding, SetUp
+from provision.data.rebuilding import START_TIMEOUT
 from provision.data.restic import Repository
 from provision.data.saved_cluster import SavedCluster, successors
 from provision.errors import MachineError, ProvisionError, UsageError
@@ -91,14 +93,13 @@ def drill_restore(
     root, saved = workspace / FOLDER, SavedCluster(_ignoring(backup, ignored))
     drill = _Drill(saved, timeout, variables or {}, on_moment, output or CommandOutput())
     if caller.current().check:
-        removal = Step("remove the copy", str, reach=Reach.OWNERSHIP)
-        execute(root, "drill-copy", lambda execution: [*drill.steps(execution), removal])
+        execute(root, "drill-copy", drill.plan)
     # The copy belongs to no project, and its removal needs no consent.
     with (
         caller.calling(caller.Caller()),
         throwaway(root, lambda copy: drill.note(f"remove {copy}"), kind="drill") as cluster,
     ):
-        execute(root, cluster.store.name, drill.plan)
+        drill.run(cluster.store)
     if ignored:
         drill.note(f"ignored: {', '.join(ignored)}")
     report = drill.report(sorted(set(ignored)))
@@ -153,11 +154,11 @@ class _Drill:
         self._age = max(0, round(age.total_seconds()))
         self._moments: list[Moment] = []
         self._measurements: list[Measurement] = []
-        self._findings = {COMPLETE: list(saved.backup.manifest["missing"])}
-        self._services: Sequence[str] = ()
-        self._isolation: Isolation | None = None
+        self.findings = {COMPLETE: list(saved.backup.manifest["missing"]), RESTORED: []}
+        self.services: list[str] = []
+        self.isolation: Isolation | None = None
 
-    def steps(self, execution: Execution) -> list[Step]:
+    def plan(self, execution: Execution) -> list[Step]:
         saved, name, manifest = self._saved, execution.store.name, self._backup.manifest
         request = drill_cluster.request(saved, name, self._engine.info)
         subnets = unused_subnets(self._engine, name, drill_cluster.old_networks(saved))
@@ -174,26 +175,26 @@ class _Drill:
                 "warning: this backup does not list its public images, so services with such an "
                 "image cannot start in isolation; `provision cluster backup` takes one that does"
             )
-
-        def create() -> None:
-            copy.set_up(request, files, driver="docker")
-            self._give_host_names(copy.operation(Operation), names)
-
-        steps = [Step("set up containers", create, details=details)]
-        if images := manifest.get("pulled"):
-            steps.append(Step("pull images", partial(self._pull, copy, images), details=images))
-        return [
-            *steps,
-            Step("isolate the copy", partial(self._isolate, copy)),
+        details.append("the copy is removed in the end")
+        images = manifest.get("pulled")
+        actions = [
+            _SetUpContainers("containers", request, files, {"driver": "docker"}, details),
+            *([_Pull(self, images)] if images else []),
+            _Isolate(self),
             *copy.restoring(has_consul=saved.declaration.has_consul),
-            Step("wait for the services", partial(self._wait, copy)),
+            _JudgeServices(self._timeout, self),
         ]
+        steps = [action.bound(copy) for action in actions]
+        return [replace(step, run=partial(self._measure, step)) for step in steps]
 
-    def plan(self, execution: Execution) -> list[Step]:
-        """Return the steps as one, which measures them and turns a failure into a finding."""
-        return [
-            Step("drill restore", partial(self._run, self.steps(execution)), reach=Reach.OWNERSHIP)
-        ]
+    def run(self, store: ClusterStore) -> None:
+        """Run the steps. Only a refusal of the plan is an error."""
+        with suppress(_StepFailed):
+            execute(store.root, store.name, self.plan)
+            seconds = sum(measurement.seconds for measurement in self._measurements)
+            self._measurements.append(Measurement("the whole restore", seconds))
+        if self.isolation:  # A privileged service can change its node's firewall.
+            self.findings[ISOLATED] = list(self.isolation.leaks())
 
     def note(self, text: str) -> None:
         self._moments.append(Moment(self._elapsed, clean(text)))
@@ -202,7 +203,7 @@ class _Drill:
     def report(self, ignored: Sequence[str]) -> RestoreReport:
         entry = self._backup.entry
         checks = [
-            DrillCheck(text, list(map(clean, lines))) for text, lines in self._findings.items()
+            DrillCheck(text, list(map(clean, lines))) for text, lines in self.findings.items()
         ]
         return RestoreReport(
             "restore",
@@ -214,7 +215,7 @@ class _Drill:
             entry.id,
             entry.time,
             self._age,
-            self._services,
+            self.services,
             ignored,
         )
 
@@ -222,36 +223,34 @@ class _Drill:
     def _elapsed(self) -> float:
         return time.monotonic() - self._start
 
-    def _run(self, steps: Sequence[Step]) -> None:
-        start = self._elapsed
-        self._findings[RESTORED] = []
-        for step in steps:
-            began = self._elapsed
-            for line in (step.description, *(f"  {line}" for line in step.details)):
-                self.note(line)
-            try:
-                with convert_no_answer():
-                    step.run()
-            except ProvisionError as error:  # Its hint is about a cluster that will be gone.
-                self._findings[RESTORED] = [f"cannot {step.description}: {error}"]
-                break
-            self._measurements.append(Measurement(step.description, self._elapsed - began))
-        else:
-            self._measurements.append(Measurement("the whole restore", self._elapsed - start))
-        if self._isolation:  # A privileged service can change its node's firewall.
-            self._findings[ISOLATED] = list(self._isolation.leaks())
+    def _measure(self, step: Step) -> None:
+        began = self._elapsed
+        for line in (step.description, *(f"  {line}" for line in step.details)):
+            self.note(line)
+        try:
+            with convert_no_answer():
+                step.run()
+        except ProvisionError as error:  # Its hint is about a cluster that will be gone.
+            self.findings[RESTORED] = [f"cannot {step.description}: {error}"]
+            raise _StepFailed from error
+        self._measurements.append(Measurement(step.description, self._elapsed - began))
 
-    def _give_host_names(self, operation: Operation, names: Mapping[str, str]) -> None:
-        """Give the nodes the old host names, to which placement constraints refer."""
+
+class _StepFailed(Exception):
+    """Ends the drill. The failure is among its findings."""
+
+
+class _SetUpContainers(SetUp):
+    """Also give the nodes the old host names, to which placement constraints refer."""
+
+    def run(self, copy: Rebuilding, /) -> None:
+        super().run(copy)
+        operation, names = copy.operation(Operation), copy.names
         cluster = operation.cluster
-        hosts = {
-            names[old.name]: old.host_name or old.name for old in self._saved.declaration.nodes
-        }
+        hosts = {names[old.name]: old.host_name or old.name for old in copy.saved.declaration.nodes}
         for node in cluster.nodes:
-            name, run = (
-                hosts[node.name],
-                partial(operation.view.output, node, action="set its name"),
-            )
+            name = hosts[node.name]
+            run = partial(operation.view.output, node, action="set its name")
             # Docker mounts these files, so they are written in place.
             run("tee", "/etc/hostname", stdin=f"{name}\n")
             run("tee", "-a", "/etc/hosts", stdin=f"{node.address} {name}\n")
@@ -261,37 +260,64 @@ class _Drill:
         )
         cluster.save()
 
-    def _pull(self, copy: Rebuilding, images: Sequence[str]) -> None:
+
+@dataclass(frozen=True, slots=True)
+class _Pull(Action[Rebuilding]):
+    drill: _Drill
+    images: Sequence[str]
+
+    def describe(self) -> str:
+        return "pull images"
+
+    def details(self) -> Sequence[str]:
+        return self.images
+
+    def run(self, copy: Rebuilding, /) -> None:
         cluster = copy.operation(Operation).cluster
         for node in cluster.endpoints:  # Swarm may place a task on any of them.
-            for image in images:
+            for image in self.images:
                 command = shlex.join(["docker", "pull", "--quiet", "--", image])
                 try:
                     node_ssh.stream(cluster, node, command, root=True)
                 except MachineError as error:  # Its service fails the drill, unless it is ignored.
-                    self.note(f"  warning: {node} cannot pull {image}: {error}")
+                    self.drill.note(f"  warning: {node} cannot pull {image}: {error}")
 
-    def _isolate(self, copy: Rebuilding) -> None:
+
+@dataclass(frozen=True, slots=True)
+class _Isolate(Action[Rebuilding]):
+    drill: _Drill
+
+    def describe(self) -> str:
+        return "isolate the copy"
+
+    def run(self, copy: Rebuilding, /) -> None:
         operation = copy.operation(Operation)
         for target in operation.cluster.targets().values():
             operation.sessions.reset(target)
         isolation = Isolation(operation.cluster.spec, operation.cluster.endpoints)
         isolation.apply()
         if leaks := list(isolation.leaks()):
-            self._findings[ISOLATED] = leaks
+            self.drill.findings[ISOLATED] = leaks
             raise MachineError("it may reach other machines, so nothing was restored")
-        self._isolation = isolation
+        self.drill.isolation = isolation
         if not isolation.has_internal_network:
-            self.note("  note: with this Engine, only the nodes' own firewalls isolate them")
+            self.drill.note("  note: with this Engine, only the nodes' own firewalls isolate them")
 
-    def _wait(self, copy: Rebuilding) -> None:
+
+@dataclass(frozen=True)
+class _JudgeServices(AwaitServices):
+    drill: _Drill
+
+    def run(self, copy: Rebuilding, /) -> list[str]:
+        drill = self.drill
         if copy.obstacle:
-            self._findings[HEALTHY] = [f"no service came back, because {copy.obstacle}"]
-            return
+            drill.findings[HEALTHY] = [f"no service came back, because {copy.obstacle}"]
+            return []
         try:
-            self._services = copy.waiting(self._timeout).run()
-            self._findings[HEALTHY] = []
-            self.note(f"  healthy: {', '.join(self._services) or 'none'}")
+            drill.services = super().run(copy)
+            drill.findings[HEALTHY] = []
+            drill.note(f"  healthy: {', '.join(drill.services) or 'none'}")
         except MachineError as error:
-            self._findings[HEALTHY] = [line.strip() for line in str(error).splitlines()]
-            self.note("  note: use --ignore SERVICE for a service that needs other servers")
+            drill.findings[HEALTHY] = [line.strip() for line in str(error).splitlines()]
+            drill.note("  note: use --ignore SERVICE for a service that needs other servers")
+        return drill.services

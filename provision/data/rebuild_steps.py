@@ -1,0 +1,269 @@
+"""The steps that `cluster restore` and `drill restore` share."""
+
+from __future__ import annotations
+
+import io
+from abc import abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from functools import partial
+from typing import Any, ClassVar
+
+from provision import whole_file
+from provision.cluster import journal, ownership
+from provision.cluster.act.steps import Action, Reach
+from provision.cluster.commands.bootstrap import bootstrap
+from provision.cluster.consul import backup as consul_backup
+from provision.cluster.data.last_backup import LastBackup
+from provision.cluster.gate.executor import Execution, Kind
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.operation import ConsulOperation, SwarmOperation
+from provision.cluster.planning.plan import Proposal
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.consent import Consent
+from provision.cluster.survey.interruption import of_engine
+from provision.cluster.swarm import backup as swarm_backup
+from provision.cluster.up import up
+from provision.data import contents
+from provision.data.saved_cluster import SavedCluster
+from provision.data.workloads import Workloads
+from provision.errors import MachineError
+from provision.report.command_output import CommandOutput
+
+
+class Rebuilding:
+    """A backup, and the cluster that these steps build from it.
+
+    Parameters:
+        names: maps the old nodes to their successors.
+        completed: the parts that an interrupted run has restored.
+
+    Attributes:
+        obstacle: why the swarm and its services cannot be restored, or "".
+    """
+
+    def __init__(
+        self,
+        execution: Execution,
+        saved: SavedCluster,
+        names: Mapping[str, str],
+        output: CommandOutput,
+        variables: Mapping[str, Any],
+        completed: Sequence[str] = (),
+    ) -> None:
+        self.execution, self.store, self.output = execution, execution.store, output
+        self.saved, self.backup, self.names = saved, saved.backup, names
+        self.completed, self.variables = list(completed), variables
+        self.workloads = Workloads(saved.backup, saved.declaration, names)
+        self.swarm, obstacle = self._swarm_archive()
+        self.obstacle = "" if "swarm" in completed else obstacle
+
+    def details(self) -> list[str]:
+        """Return the lines that describe the backup in a plan."""
+        return [
+            str(self.backup.entry),
+            *(f"{new} takes the place of {old}" for old, new in self.names.items() if old != new),
+            *(f"warning: the backup lacks {line}" for line in self.backup.manifest["missing"]),
+            *self.warn_of_obstacle(),
+        ]
+
+    def restoring(self, *, has_consul: bool) -> list[Action[Rebuilding]]:
+        """Return the steps from installed machines to a cluster that all commands can use."""
+        parts: list[Restore] = [RestoreData()]
+        if has_consul and contents.CONSUL in self.backup.index.namelist():
+            parts += [RestoreConsul()]
+        if not self.obstacle:
+            parts += [RestoreSwarm()]
+        return [*(step for step in parts if step.part not in self.completed), Finish()]
+
+    def warn_of_obstacle(self) -> Iterator[str]:
+        if self.obstacle:
+            yield f"warning: your stacks have to be deployed again, because {self.obstacle}"
+
+    def record(self) -> None:
+        progress = {"backup": self.backup.entry.id, "completed": self.completed}
+        journal.REBUILD.write(self.store, progress)
+        LastBackup(self.backup.entry.time, str(self.backup.repository)).write(self.store)
+
+    def effects(self, proposal: Proposal) -> Iterator[Effect]:
+        yield from proposal.plan.effects
+        if proposal.present:
+            yield Effect("replace", "cluster", self.store.name, details="by the one in the backup")
+        if "data" not in self.completed:
+            yield from self.workloads.effects(proposal.survey.nodes)
+        if not (self.obstacle or "swarm" in self.completed):
+            for manager in proposal.cluster.declaration.managers:
+                yield from of_engine(proposal.survey, manager.name, "if it gets the swarm's state")
+        if any(node.owner.get("consul") for node in proposal.survey.nodes.values()):
+            yield Effect(
+                "keep",
+                "Consul's",
+                "present data",
+                details="as a snapshot in the cluster's directory",
+            )
+
+    def _swarm_archive(self) -> tuple[bytes, str]:
+        """Return the swarm's backup, and why Docker cannot start from it, or ""."""
+        archive = io.BytesIO()
+        about = swarm_backup.About(**self.backup.manifest["swarm"])
+        about = replace(about, host=self.names.get(about.host, about.host))
+        swarm_backup.pack(io.BytesIO(self.backup.index.read(contents.SWARM)), about, archive)
+        content = archive.getvalue()
+        # An interrupted restore knows its archive by the hash, so gzip's time stamp is cleared.
+        content = content[:4] + bytes(4) + content[8:]
+        about = swarm_backup.describe(content)
+        if datetime.fromisoformat(about.expires) < datetime.now(UTC):
+            return content, f"the swarm's certificate has expired at {about.expires}"
+        return content, "Docker cannot restore a swarm with autolock" if about.locked else ""
+
+    def operation(self, kind: type[Kind]) -> Kind:
+        self.execution.cluster = self.execution.read_cluster()
+        self.execution.cluster.use_settings(None, self.variables)
+        return self.execution.operation(kind)
+
+    def bootstrap(self, *parts: str) -> None:
+        bootstrap(
+            self.store.root,
+            self.store.name,
+            parts,
+            output=self.output,
+            variables=self.variables,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class SetUp(Action[Rebuilding]):
+    """Write saved files into the cluster's directory, then run ``up`` with more arguments."""
+
+    machines: str
+    request: ClusterRequest
+    files: Mapping[str, bytes] = field(repr=False)
+    arguments: Mapping[str, Any]
+    notes: Sequence[str]
+    expected: Sequence[Effect] = ()
+
+    reach = Reach.OWNERSHIP
+
+    def describe(self) -> str:
+        return f"set up {self.machines}"
+
+    def details(self) -> Sequence[str]:
+        return self.notes
+
+    def effects(self) -> Sequence[Effect]:
+        return self.expected
+
+    def run(self, rebuilding: Rebuilding, /) -> None:
+        store = rebuilding.store
+        if self.files:
+            rebuilding.record()
+            rebuilding.saved.write(self.files, store.directory, rebuilding.names)
+        up(
+            store.root,
+            store.name,
+            self.request,
+            output=rebuilding.output,
+            consent=Consent(yes=True),
+            variables=rebuilding.variables,
+            **self.arguments,
+        )
+
+
+class Restore(Action[Rebuilding]):
+    """A step that must not be repeated, because services may have written since."""
+
+    part: ClassVar[str]
+    subject: ClassVar[str]
+
+    def describe(self) -> str:
+        return f"restore {self.subject}"
+
+    def run(self, rebuilding: Rebuilding, /) -> None:
+        rebuilding.record()
+        self.restore(rebuilding)
+        rebuilding.completed.append(self.part)
+        rebuilding.record()
+
+    @abstractmethod
+    def restore(self, rebuilding: Rebuilding) -> None: ...
+
+
+class RestoreData(Restore):
+    part, subject = "data", "volumes, folders and images"
+
+    def restore(self, rebuilding: Rebuilding) -> None:
+        rebuilding.workloads.restore(rebuilding.operation(SwarmOperation))
+
+
+class RestoreConsul(Restore):
+    part, subject = "consul", "Consul"
+
+    def restore(self, rebuilding: Rebuilding) -> None:
+        rebuilding.bootstrap("consul")
+        file = rebuilding.store.directory / contents.CONSUL
+        whole_file.write(file, rebuilding.backup.index.read(contents.CONSUL))
+        operation = rebuilding.operation(ConsulOperation)
+        operation.settle()
+        operation.progress("restoring Consul")
+        # On new machines, its repairs and its way back are no news.
+        consul_backup.restore(replace(operation, progress=lambda line: None), file)
+        file.unlink()
+
+
+class RestoreSwarm(Restore):
+    part, subject = "swarm", "the swarm"
+
+    def restore(self, rebuilding: Rebuilding) -> None:
+        operation = rebuilding.operation(SwarmOperation)
+        ownership.record_forming(operation.cluster, operation.sessions, ["swarm"])
+        host = rebuilding.names.get(rebuilding.backup.manifest["swarm"]["host"])
+        manager = next((node for node in operation.view.managers if node.name == host), None)
+        rebuilding.workloads.restore_swarm(operation, rebuilding.swarm, manager)
+
+
+class Finish(Action[Rebuilding]):
+    def describe(self) -> str:
+        return "wait for the cluster"
+
+    def run(self, rebuilding: Rebuilding, /) -> None:
+        store, progress = rebuilding.store, partial(rebuilding.execution.progress, "")
+        rebuilding.bootstrap("consul", "swarm")
+        for part, command in (("monitoring", "monitoring install"), ("registry", "image registry")):
+            if store.secrets.with_name(f"{part}.yml").exists():
+                progress(f"warning: run `provision {command}` again for the new nodes")
+        for line in rebuilding.warn_of_obstacle():
+            progress(line)
+        if rebuilding.backup.entry.cluster != store.name:  # A copy gets backups of its own.
+            LastBackup.forget(store)
+        if not rebuilding.obstacle:
+            swarm = rebuilding.backup.manifest["swarm"]["swarm"]
+            waiting = {
+                "backup": rebuilding.backup.entry.id,
+                "swarm": swarm,
+                "names": rebuilding.names,
+            }
+            journal.REBUILT.write(store, waiting)
+        journal.REBUILD.clear(store)
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitServices(Action[Rebuilding]):
+    """The last step, whose result is the names of the healthy services."""
+
+    timeout: float
+
+    reach = Reach.OWNERSHIP
+
+    def describe(self) -> str:
+        return "wait for the services"
+
+    def run(self, rebuilding: Rebuilding, /) -> list[str]:
+        try:
+            healthy = rebuilding.workloads.start(rebuilding.operation(SwarmOperation), self.timeout)
+        except MachineError as error:
+            advice = "the cluster is usable with its data, and the same command only waits again"
+            error.hint = "; ".join(filter(None, [error.hint, advice]))
+            raise
+        journal.REBUILT.clear(rebuilding.store)
+        return healthy
