@@ -7,9 +7,10 @@ https://docs.docker.com/engine/security/protect-access/
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
@@ -21,6 +22,12 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 # therefore outlast a machine, and rotating the authority revokes them.
 AUTHORITY_DAYS = 7300
 LEAF_DAYS = 3650
+
+RENEW_BEFORE = 30.0
+"""Certificates that expire in fewer days than this are replaced."""
+
+Write = Callable[[Path, str], None]
+"""Writes a file atomically. Only its owner can read it."""
 
 # Certificates are backdated, because the clocks of machines differ.
 _CLOCK_SKEW_MARGIN = timedelta(hours=1)
@@ -65,6 +72,22 @@ class Pair:
         except (ValueError, TypeError, InvalidSignature):
             return False
         return True
+
+
+def is_current(paths: tuple[Path, Path], authority: Pair, names: Iterable[str] = ()) -> bool:
+    """Return whether a stored certificate can stay. A server's has to have exactly these names."""
+    pair, wanted = read(paths), set(names)
+    if pair is None or (wanted and pair.names != wanted):
+        return False
+    return pair.days_left() >= RENEW_BEFORE and pair.issued_by(authority)
+
+
+def read(paths: tuple[Path, Path]) -> Pair | None:
+    """Return a certificate and its key, or None if one of them is missing."""
+    try:
+        return Pair(*(path.read_text(encoding="ascii") for path in paths))
+    except FileNotFoundError:
+        return None
 
 
 def new_authority(name: str) -> Pair:

@@ -13,14 +13,8 @@ from pathlib import Path
 from provision import whole_file
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import certificates
-from provision.cluster.credentials.certificates import Pair
-from provision.cluster.credentials.docker_tls import (
-    RENEW_BEFORE,
-    Expiry,
-    TlsFiles,
-    Write,
-    refuse_lost_key,
-)
+from provision.cluster.credentials.certificates import Write, is_current
+from provision.cluster.credentials.docker_tls import Expiry, TlsFiles, refuse_lost_key
 from provision.cluster.inventories.source import LostInventory
 from provision.cluster.node_variables import setting
 from provision.errors import UsageError
@@ -91,15 +85,12 @@ def issue(
     if authority is None or authority.days_left() <= 0:
         authority = certificates.new_authority(name)
         files.write(write, files.authority, authority)
-    client = files.read(files.client)
-    if client is None or renew or not _is_current(client, authority):
+    if renew or not is_current(files.client, authority):
         files.write(write, files.client, certificates.new_client(authority, f"{name} operator"))
     issued = []
     for server, addresses in servers.items():
         names = server_names(server, addresses, datacenter)
-        pair = files.read(files.server(server))
-        is_valid = pair is not None and _is_current(pair, authority) and pair.names == set(names)
-        if renew or not is_valid:
+        if renew or not is_current(files.server(server), authority, names):
             files.write(write, files.server(server), certificates.new_peer(authority, names))
             issued.append(server)
     return issued
@@ -166,7 +157,3 @@ def _datacenter(cluster: Cluster) -> str:
             re.fullmatch(r"server\.([^.]+)\.consul", n) for n in (pair.names if pair else ())
         )
         return next((match[1] for match in matches if match), DATACENTER)
-
-
-def _is_current(pair: Pair, authority: Pair) -> bool:
-    return pair.days_left() >= RENEW_BEFORE and pair.issued_by(authority)

@@ -5,24 +5,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import certificates
-from provision.cluster.credentials.certificates import Pair
+from provision.cluster.credentials.certificates import RENEW_BEFORE as RENEW_BEFORE
+from provision.cluster.credentials.certificates import Pair, is_current
+from provision.cluster.credentials.certificates import Write as Write
 from provision.cluster.credentials.grants import Grants
 from provision.errors import UsageError
 from provision.located import dump_data
 from provision.machines.driver import ENGINE_PORT
 from provision.machines.store import ClusterStore
-
-RENEW_BEFORE = 30.0
-"""Certificates that expire in fewer days than this are replaced."""
-
-Write = Callable[[Path, str], None]
-"""Writes a file atomically. Only its owner can read it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,13 +55,7 @@ class TlsFiles:
         folder = self.directory / "servers"
         return folder / f"{machine}.pem", folder / f"{machine}-key.pem"
 
-    @staticmethod
-    def read(paths: tuple[Path, Path]) -> Pair | None:
-        """Return a certificate and its key, or None if one of them is missing."""
-        try:
-            return Pair(*(path.read_text(encoding="ascii") for path in paths))
-        except FileNotFoundError:
-            return None
+    read = staticmethod(certificates.read)
 
     @staticmethod
     def certificate(paths: tuple[Path, Path]) -> Pair | None:
@@ -150,28 +140,35 @@ def ensure(cluster: Cluster, *, renew: Collection[str] = (), renew_client: bool 
     if authority is None or new_authority:
         authority = certificates.new_authority(f"provision {cluster.name}")
         files.write(cluster.store.write_file, files.authority, authority)
-    client = files.read(files.client)
-    new_client = client is None or not _is_current(client, authority)
-    if new_client:
+    if new_client := not is_current(files.client, authority):
         client = certificates.new_client(authority, f"{cluster.name} operator")
         files.write(cluster.store.write_file, files.client, client)
-    issued_machines = []
-    for machine in cluster.endpoints:
-        names = server_names(cluster, machine)
-        pair = files.read(files.server(machine))
-        is_valid = pair is not None and _is_current(pair, authority) and pair.names == set(names)
-        if not is_valid or machine in renew:
-            pair = certificates.new_server(authority, names)
-            files.write(cluster.store.write_file, files.server(machine), pair)
-            issued_machines.append(machine)
+    outdated = {*due(cluster), *renew}
+    issued_machines = [machine for machine in cluster.endpoints if machine in outdated]
+    for machine in issued_machines:
+        pair = certificates.new_server(authority, server_names(cluster, machine))
+        files.write(cluster.store.write_file, files.server(machine), pair)
     _write_accepted(cluster.store, files, authority)
     variables = {
         "docker_tls": True,
         "docker_tls_files": str(files.directory),
         "docker_tls_clients": files.accepted.name,
     }
-    cluster.store.write_file(_variables_file(cluster.store), dump_data(variables))
+    cluster.store.write_file(cluster.store.secrets.with_name("tls.yml"), dump_data(variables))
     return Issued(new_authority, new_client, issued_machines)
+
+
+def due(cluster: Cluster) -> list[str]:
+    """Return the machines whose certificates ``ensure`` would issue by itself."""
+    files = TlsFiles.of(cluster.store)
+    authority = files.read(files.authority)
+    if authority is None or authority.days_left() < RENEW_BEFORE:
+        return list(cluster.endpoints)
+    return [
+        machine
+        for machine in cluster.endpoints
+        if not is_current(files.server(machine), authority, server_names(cluster, machine))
+    ]
 
 
 def forget(store: ClusterStore, machine: str) -> None:
@@ -235,11 +232,3 @@ def _write_accepted(store: ClusterStore, files: TlsFiles, authority: Pair) -> No
     if not files.accepted.exists():
         grants.refill()
     store.write_file(files.accepted, authority.certificate + grants.authorities())
-
-
-def _is_current(pair: Pair, authority: Pair) -> bool:
-    return pair.days_left() >= RENEW_BEFORE and pair.issued_by(authority)
-
-
-def _variables_file(store: ClusterStore) -> Path:
-    return store.secrets.with_name("tls.yml")

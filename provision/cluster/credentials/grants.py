@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.credentials import certificates
+from provision.cluster.credentials.certificates import RENEW_BEFORE as RENEW_BEFORE
 from provision.cluster.credentials.certificates import Pair
 from provision.errors import UsageError, did_you_mean
 from provision.located import dump_data
@@ -23,9 +24,6 @@ from provision.machines import ssh_files
 from provision.machines.store import ClusterStore
 
 SPARE_AUTHORITIES = 4
-
-RENEW_BEFORE = 30.0
-"""Granting access again replaces a certificate that expires in fewer days than this."""
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@-]{0,63}")
 
@@ -184,10 +182,8 @@ class Grants:
             spare_key.replace(authority[1])
             spare_certificate.replace(authority[0])
         certificate = folder / "cert.pem", folder / "key.pem"
-        if all(path.exists() for path in certificate):
-            pair = _read(*certificate)
-            if pair.days_left() >= RENEW_BEFORE and pair.issued_by(_read(*authority)):
-                return
+        if certificates.is_current(certificate, _read(*authority)):
+            return
         pair = certificates.new_client(_read(*authority), name, days=365)
         self._store.write_file(certificate[1], pair.key)
         self._store.write_file(certificate[0], pair.certificate)

@@ -240,21 +240,14 @@ def _issue_certificates(cluster: Cluster, registry: Registry) -> None:
     def paths(name: str) -> tuple[Path, Path]:
         return folder / f"{name}.pem", folder / f"{name}-key.pem"
 
-    def is_fresh(pair: certificates.Pair | None) -> bool:
-        return pair is not None and pair.days_left() >= RENEW_BEFORE
-
     authority = TlsFiles.read(paths("ca"))
-    if authority is None or not is_fresh(authority):
+    if authority is None or authority.days_left() < RENEW_BEFORE:
         authority = certificates.new_authority(f"{cluster.name} registry")
         TlsFiles.write(write, paths("ca"), authority)
     names = [registry.host, registry.node, cluster.endpoints[registry.node].cluster_address]
     names = list(dict.fromkeys(filter(None, [*names, "localhost", "127.0.0.1"])))
-    server = TlsFiles.read(paths("server"))
-    if server is None or not (
-        is_fresh(server) and server.issued_by(authority) and server.names == set(names)
-    ):
+    if not certificates.is_current(paths("server"), authority, names):
         TlsFiles.write(write, paths("server"), certificates.new_server(authority, names))
-    client = TlsFiles.read(paths("client"))
-    if client is None or not (is_fresh(client) and client.issued_by(authority)):
+    if not certificates.is_current(paths("client"), authority):
         client = certificates.new_client(authority, f"{cluster.name} nodes")
         TlsFiles.write(write, paths("client"), client)
