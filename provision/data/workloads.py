@@ -8,8 +8,9 @@ from collections.abc import Collection, Iterator, Mapping
 from functools import partial
 
 from provision.access import homes
-from provision.access.homes import Home, Homes, find_copies, on_node
+from provision.access.homes import Home, Homes, find_copies
 from provision.access.view import Node
+from provision.agent.data_staging import create_folder
 from provision.agent.docker.convergence import STABLE_SECONDS
 from provision.agent.docker.service_state import is_job, is_periodic
 from provision.cluster.connections.engines import engine_errors, manager_of
@@ -64,7 +65,9 @@ class Workloads:
         for old, folders in self._manifest.get("folders", {}).items():
             for path, owner in folders.items():
                 target = operation.cluster.node(names[old])
-                on_node(operation.view, target, "create_folder", path, False, owner)
+                operation.view.call(
+                    target, create_folder, path, False, owner, action=f"create {path}"
+                )
         for part in backup.parts("images"):
             # A worker's images stay on its successor, because workers are not trusted.
             is_trusted = self._old.node(part.node).is_manager

@@ -18,7 +18,7 @@ import tempfile
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from typing import IO, Any
 
 from provision import processes, whole_file
@@ -52,6 +52,13 @@ esac
 
 class RootRefused(MachineError):
     """sudo or su refuses to run a command."""
+
+
+@dataclass(eq=False)
+class ProgramFailed(MachineError):
+    """A program on a node has failed, with the exit code ``code``."""
+
+    code: int = field(default=0, kw_only=True)
 
 
 def is_server(cluster: Cluster, node: str) -> bool:
@@ -273,7 +280,7 @@ def stream(
         message, hint = failure.message, failure.hint
     elif root and (refusal := _root_refusal(error_text)):
         raise RootRefused(f"cannot become root: {refusal.reason}", host=node, hint=refusal.hint)
-    raise MachineError(message or f"exit code {code}", host=node, hint=hint)
+    raise ProgramFailed(message or f"exit code {code}", host=node, hint=hint, code=code)
 
 
 def _root_refusal(errors: str) -> become.Refusal | None:
