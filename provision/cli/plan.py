@@ -18,7 +18,7 @@ from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
     from provision.cluster.model.request import ClusterRequest
-    from provision.cluster.planning.plan import Plan
+    from provision.cluster.planning.proposal import Plan
 
 F = TypeVar("F", bound=Callable[..., Any])
 

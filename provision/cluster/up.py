@@ -22,16 +22,11 @@ from provision.cluster.model.shape import Shape as Shape
 from provision.cluster.model.shape import request_of
 from provision.cluster.planning import inventory_plan
 from provision.cluster.planning.driver_choice import remove_failed_attempt
+from provision.cluster.planning.dry_run import with_dry_run
 from provision.cluster.planning.machine_plan import plan_machines
 from provision.cluster.planning.machine_steps import Setup, SetupStep
-from provision.cluster.planning.plan import (
-    Plan,
-    Proposal,
-    executable,
-    propose,
-    with_changes,
-    with_dry_run,
-)
+from provision.cluster.planning.plan import executable, propose
+from provision.cluster.planning.proposal import Plan, Proposal, with_changes
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
 from provision.cluster.survey import versions

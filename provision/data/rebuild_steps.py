@@ -19,7 +19,7 @@ from provision.cluster.data.last_backup import LastBackup
 from provision.cluster.gate.executor import Execution, Kind
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.operation import ConsulOperation, SwarmOperation
-from provision.cluster.planning.plan import Proposal
+from provision.cluster.planning.proposal import Proposal
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.interruption import of_engine

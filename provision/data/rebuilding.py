@@ -19,7 +19,8 @@ from provision.cluster.act.steps import Step
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.planning.plan import Proposal, propose
+from provision.cluster.planning.plan import propose
+from provision.cluster.planning.proposal import Proposal
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import surviving_disks
 from provision.data import copied_settings

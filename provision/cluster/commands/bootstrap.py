@@ -17,7 +17,7 @@ from provision.cluster.act import port_restriction
 from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap_plan import Observed, plan_bootstrap
-from provision.cluster.commands.bootstrap_steps import BootstrapContext
+from provision.cluster.commands.forming import BootstrapContext
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.node_variables import declared_variables, require_readable

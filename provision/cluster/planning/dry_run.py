@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from provision.cluster.act.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories.merged import encrypted_names
 from provision.cluster.inventories.source import LostInventory
+from provision.cluster.model.declaration import Declaration
 from provision.cluster.node_variables import written_variables
+from provision.cluster.planning import inventory_plan
+from provision.cluster.planning.proposal import Plan, Proposal, with_changes
 from provision.cluster.project.project_file import role_variables
+from provision.cluster.survey import versions
 from provision.cluster.survey.changes import Change
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
 from provision.terminal import quantity
@@ -22,6 +27,59 @@ _HIDDEN = "(hidden)"
 
 _RESTART_FACTS = {"docker_needs_restart": "docker", "consul_needs_restart": "consul"}
 """The roles set these facts if a running program is older than its configuration."""
+
+
+def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
+    """Return the plan with the changes that the playbooks report in check mode.
+
+    This takes about as long as the playbooks themselves, and never leads to a refusal.
+    """
+    result, present = proposal.plan, proposal.present
+    if present is None:
+        return result
+    has_consul, store = result.new.has_consul, present.store
+    verbs = ("create", "adopt", "start", "remove")
+    busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
+    nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
+    # The stored inventory describes the present declaration, so the playbooks run on that.
+    cluster = inventory_plan.carry(present, proposal.cluster)
+    cluster.use_settings(
+        proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
+    )
+    differences = [Change("version", *pair) for pair in versions.differences(cluster, nodes)]
+    changes: list[Change] = []
+    if nodes:
+        changes += playbook_changes(cluster, sessions, nodes, ["install"], "configure")
+    is_same = not any(map(result.nodes, (*verbs, "promote", "demote")))
+    if nodes and is_same and has_consul == present.has_consul:
+        # Skip Consul on an imported cluster: it lacks the server keys that the playbook copies.
+        parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
+        changes += playbook_changes(cluster, sessions, nodes, parts, "update")
+    changes += [*_switches(cluster, result.new), *differences]
+    result = with_changes(result, changes, proposal.survey)
+    variables = changed_variables(present, proposal.cluster) if result.changes else {}
+    return replace(result, variables=variables)
+
+
+def _switches(cluster: Cluster, after: Declaration) -> Iterator[Change]:
+    """Yield the switches that `up` stores and `bootstrap` applies.
+
+    A dry run does not find them, because its inventory still has the old values.
+    """
+    before = cluster.declaration
+    switches = [
+        ("autolock", bool(before.autolock), bool(after.autolock)),
+        ("draining of managers", before.drain_managers, after.drain_managers),
+    ]
+    if after.has_consul:
+        switches += [
+            ("Consul's TLS and ACLs", not before.insecure_consul, not after.insecure_consul)
+        ]
+    texts = [f"turn {name} {'on' if new else 'off'}" for name, old, new in switches if old != new]
+    for node in cluster.nodes:
+        if texts and node.swarm == "manager":
+            yield Change("configure", node.name, "store the new settings")
+            yield Change("update", node.name, ", ".join(texts))
 
 
 def playbook_changes(

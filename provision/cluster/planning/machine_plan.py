@@ -11,7 +11,7 @@ from provision.cluster.planning.machine_steps import (
     ResizeRunning,
     SetupStep,
 )
-from provision.cluster.planning.plan import Plan, Proposal
+from provision.cluster.planning.proposal import Plan, Proposal
 
 
 def plan_machines(

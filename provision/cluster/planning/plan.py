@@ -5,8 +5,8 @@ These are the first two steps of `up`, and all that `plan` does. They change not
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -14,25 +14,20 @@ from typing import Any
 from provision.agent.survey.stored import may_hold_data
 from provision.cluster import servers
 from provision.cluster.act import port_restriction
-from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.data import saved_volumes
-from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.model.shape import Shape, request_of
+from provision.cluster.model.shape import request_of
 from provision.cluster.nodes import resize
 from provision.cluster.nodes.commands import membership_plan
 from provision.cluster.nodes.planning import Request
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.planning import inventory_plan
-from provision.cluster.planning.driver_choice import DriverChoice, select_driver
-from provision.cluster.planning.dry_run import changed_variables, playbook_changes
-from provision.cluster.planning.without_consul import (
-    refuse_dependent_settings,
-    refuse_running_agents,
-)
+from provision.cluster.planning import inventory_plan, without_consul
+from provision.cluster.planning.driver_choice import select_driver
+from provision.cluster.planning.dry_run import with_dry_run
+from provision.cluster.planning.proposal import Plan, Proposal, compare, with_changes
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.cluster.survey import (
     addresses,
@@ -40,12 +35,9 @@ from provision.cluster.survey import (
     host_names,
     network,
     owner,
-    restart,
     swarm,
     system,
-    versions,
 )
-from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.look import (
     PARTS,
@@ -58,101 +50,10 @@ from provision.cluster.survey.look import (
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.errors import ProvisionError
-from provision.machines.driver import ClusterSpec, Machine, MachineSpec, MachineState, Progress
+from provision.machines.driver import ClusterSpec, Machine, MachineSpec, Progress
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
-from provision.transport.session import Sessions
-
-
-@dataclass(frozen=True, slots=True)
-class Plan:
-    """The changes that bring a cluster to a new declaration, in order.
-
-    Parameters:
-        old: the current declaration; None if the cluster has no machines.
-        effects: the volumes, containers and services that stop, move or are deleted.
-        variables: the old and new value of each variable that changes.
-        addresses: the addresses of each existing server that answered.
-        warnings: what users have to know about the addresses that this plan selects.
-        failures: the errors of the new servers that `up` would refuse.
-    """
-
-    old: Declaration | None
-    new: Declaration
-    changes: Sequence[Change]
-    effects: Sequence[Effect] = ()
-    variables: Mapping[str, tuple[Any, Any]] = field(default_factory=dict)
-    addresses: Sequence[ServerAddresses] = ()
-    warnings: Sequence[str] = ()
-    failures: Mapping[str, ProvisionError] = field(default_factory=dict)
-
-    @property
-    def before(self) -> Shape | None:
-        """Return ``old`` in the form that programs know from the result of ``up``."""
-        return Shape.of(self.old) if self.old else None
-
-    @property
-    def after(self) -> Shape:
-        """Return ``new`` in the form that programs know from the result of ``up``."""
-        return Shape.of(self.new)
-
-    @property
-    def reduces(self) -> bool:
-        """Return whether a node is demoted or removed."""
-        return any(change.verb in ("demote", "remove") for change in self.changes)
-
-    @property
-    def needs_approval(self) -> bool:
-        """Return whether nodes are reduced, or begin or cease to follow an inventory."""
-        return self.reduces or bool(self.nodes(inventory_plan.APPLY))
-
-    def nodes(self, verb: str) -> list[str]:
-        """Return the names of the nodes with this kind of change."""
-        return [change.node for change in self.changes if change.verb == verb]
-
-    @property
-    def reboots(self) -> list[str]:
-        """Return the names of the nodes whose machines restart."""
-        return [change.node for change in self.changes if change.program == "machine"]
-
-    @property
-    def software(self) -> str:
-        return "Docker and Consul" if self.new.has_consul else "Docker"
-
-    def cost(self) -> str:
-        """Return how the number of tolerated failures changes, or "" if it stays the same."""
-        if self.old is None or len(self.old.managers) == len(self.new.managers):
-            return ""
-        old, new = len(self.old.managers), len(self.new.managers)
-        subject = "managers" + (
-            ", which are also the Consul servers" if self.new.has_consul else ""
-        )
-        return (
-            f"{subject}: {old} -> {new}; tolerated failures: {(old - 1) // 2} -> {(new - 1) // 2}"
-        )
-
-
-@dataclass(frozen=True, slots=True)
-class Proposal:
-    """A plan, and what `up` needs to carry it out.
-
-    Parameters:
-        cluster: the cluster with its new declaration. It is not saved yet.
-        present: the cluster as it is saved; None if it is new.
-        specs: the machines. A new server's has the host key with which it was surveyed.
-        failures: the errors of new servers that cannot be surveyed. `up` cannot adopt them.
-        departures: the steps that promote, demote and remove nodes of the saved cluster.
-    """
-
-    plan: Plan
-    survey: Survey
-    cluster: Cluster
-    present: Cluster | None
-    choice: DriverChoice
-    specs: Sequence[MachineSpec]
-    failures: Mapping[str, ProvisionError]
-    departures: Sequence[Action[Operation]] = ()
 
 
 def plan(
@@ -226,7 +127,7 @@ def propose(
         store, state, declaration, choice.driver, {**kept_options, **driver_options}
     )
     cluster.use_settings(project, variables)
-    refuse_dependent_settings(cluster)
+    without_consul.refuse_dependent_settings(cluster)
 
     machines = _machines(present, cluster)
     running = split_by_state(cluster.endpoints, machines)[0]
@@ -265,7 +166,7 @@ def propose(
     cluster.declaration = preview.declaration
     result = compare(before, cluster.declaration, states)
     if present and before and before.has_consul and not cluster.has_consul:
-        refuse_running_agents(inventory_plan.carry(present, cluster), sessions)
+        without_consul.refuse_running_agents(inventory_plan.carry(present, cluster), sessions)
     if present:
         returning = _of_lost_machines(present, machines, survey, result.nodes("create"))
         result = replace(result, effects=list(returning))
@@ -381,54 +282,6 @@ def refuse(cluster: Cluster, survey: Survey, *, install: bool = True) -> None:
                 section.refuse(cluster, survey)
 
 
-def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
-    """Return the plan with the changes that the playbooks report in check mode.
-
-    This takes about as long as the playbooks themselves, and never leads to a refusal.
-    """
-    result, present = proposal.plan, proposal.present
-    if present is None:
-        return result
-    has_consul, store = result.new.has_consul, present.store
-    verbs = ("create", "adopt", "start", "remove")
-    busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
-    nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
-    # The stored inventory describes the present declaration, so the playbooks run on that.
-    cluster = inventory_plan.carry(present, proposal.cluster)
-    cluster.use_settings(
-        proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
-    )
-    differences = [Change("version", *pair) for pair in versions.differences(cluster, nodes)]
-    changes: list[Change] = []
-    if nodes:
-        changes += playbook_changes(cluster, sessions, nodes, ["install"], "configure")
-    is_same = not any(map(result.nodes, (*verbs, "promote", "demote")))
-    if nodes and is_same and has_consul == present.has_consul:
-        # Skip Consul on an imported cluster: it lacks the server keys that the playbook copies.
-        parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
-        changes += playbook_changes(cluster, sessions, nodes, parts, "update")
-    changes += [*_switches(cluster, result.new), *differences]
-    result = with_changes(result, changes, proposal.survey)
-    variables = changed_variables(present, proposal.cluster) if result.changes else {}
-    return replace(result, variables=variables)
-
-
-def with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:
-    """Return a plan with more changes, and with their effects."""
-    all_changes, all_effects = list(plan.changes), list(plan.effects)
-    for change in changes:
-        restarts = {(other.node, other.program) for other in all_changes if other.program}
-        if (change.node, change.program) in restarts or change in all_changes:
-            continue
-        all_changes.append(change)
-        if subject := {"demote": "role", inventory_plan.APPLY: "settings"}.get(change.verb):
-            all_effects.append(Effect("replace", "the", subject, change.node, change.details))
-        if change.program in ("docker", "machine"):
-            all_effects += restart.of_restart(survey, [change.node])
-            all_effects += effects.of_temporary_containers(survey, change.node)
-    return replace(plan, changes=all_changes, effects=list(dict.fromkeys(all_effects)))
-
-
 def _with_unclaimed_servers(survey: Survey, cluster: Cluster) -> Survey:
     """Count stored servers as new until they have a mark, as after ``up --no-install``."""
     if cluster.store.imported.exists():
@@ -482,64 +335,3 @@ def _undeclared(cluster: Cluster, request: ClusterRequest) -> Iterator[Change]:
                 f"is no longer in {FILE}, but stays a member; run `provision node remove {name}` "
                 "to remove it",
             )
-
-
-def _switches(cluster: Cluster, after: Declaration) -> Iterator[Change]:
-    """Yield the switches that `up` stores and `bootstrap` applies.
-
-    A dry run does not find them, because its inventory still has the old values.
-    """
-    before = cluster.declaration
-    switches = [
-        ("autolock", bool(before.autolock), bool(after.autolock)),
-        ("draining of managers", before.drain_managers, after.drain_managers),
-    ]
-    if after.has_consul:
-        switches += [
-            ("Consul's TLS and ACLs", not before.insecure_consul, not after.insecure_consul)
-        ]
-    texts = [f"turn {name} {'on' if new else 'off'}" for name, old, new in switches if old != new]
-    for node in cluster.nodes:
-        if texts and node.swarm == "manager":
-            yield Change("configure", node.name, "store the new settings")
-            yield Change("update", node.name, ", ".join(texts))
-
-
-def compare(
-    before: Declaration | None, after: Declaration, states: Mapping[str, MachineState]
-) -> Plan:
-    """Return the changes of machines and roles that lead from one declaration to another.
-
-    Parameters:
-        states: the states of the machines that exist.
-    """
-    changes = []
-    if before is not None:
-        staying = [
-            (node, after.node(node.name)) for node in before.nodes if node.name in after.names
-        ]
-        promoted = [new.name for old, new in staying if new.is_manager and not old.is_manager]
-        demoted = [new.name for old, new in staying if old.is_manager and not new.is_manager]
-        leaving = [node for node in before.nodes if node.name not in after.names]
-        has_consul = before.has_consul and after.has_consul
-        server, client = (", Consul server", ", Consul client") if has_consul else ("", "")
-        removal = (
-            f"drain, leave swarm{' and Consul' if has_consul else ''}, destroy with its volumes"
-        )
-        # In this order, each step keeps the quorum, and the command can be run again after it.
-        changes += [Change("promote", n, f"worker -> manager{server}") for n in promoted]
-        changes += [Change("demote", n, f"manager -> worker{client}") for n in demoted[::-1]]
-        changes += [
-            Change("remove", node.name, f"demote, {removal}" if node.is_manager else removal)
-            for node in sorted(leaving, key=lambda node: (node.is_manager, -node.index))
-        ]
-        if before.has_consul != after.has_consul:
-            switch = "add Consul" if after.has_consul else "stop managing Consul; its data stays"
-            changes += [Change("configure", new.name, switch) for _, new in staying]
-    for node in after.nodes:
-        state, roles = states.get(node.name), after.resolve(node).roles
-        if state is None:
-            changes.append(Change("adopt" if node.is_server else "create", node.name, roles))
-        elif state is not MachineState.RUNNING:
-            changes.append(Change("start", node.name, f"{roles}; its machine is {state}"))
-    return Plan(before, after, changes)

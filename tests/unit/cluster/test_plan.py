@@ -10,7 +10,7 @@ from provision.cluster.model.quorum import Quorum
 from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.model.shape import Shape
 from provision.cluster.planning import plan as planning
-from provision.cluster.planning.plan import compare
+from provision.cluster.planning.proposal import compare
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint, MachineState
 from tests.unit.cluster.static_cluster import static_cluster

@@ -28,7 +28,7 @@ _UNRELATED = """survey.system.refuse survey.system.changes survey.network.refuse
 survey.network_check.preflight survey.preflight.warn survey.versions.prepare survey.versions.finish
 survey.docker.request survey.docker.refuse survey.docker.changes
 commands.bootstrap_steps.copy_to_new_nodes commands.bootstrap_steps.trust_everywhere
-commands.bootstrap_steps.reconcile consul.reconcile.reconcile consul.backup.record_issuer
+commands.forming.reconcile consul.reconcile.reconcile consul.backup.record_issuer
 images.push.copy_to_new_nodes"""
 """Functions in ``provision.cluster`` that examine or set up what the machines do not have."""
 

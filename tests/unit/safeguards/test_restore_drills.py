@@ -62,9 +62,7 @@ def host(unformed, repository, monkeypatch):
         "provision.cluster.planning.machine_steps.with_baked_images",
         lambda _, specs, *a, **k: specs,
     )
-    monkeypatch.setattr(
-        "provision.cluster.commands.bootstrap_steps.build_probe_image", lambda *_: []
-    )
+    monkeypatch.setattr("provision.cluster.commands.forming.build_probe_image", lambda *_: [])
     return host
 
 
