@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import re
 from collections.abc import Collection, Iterator, Mapping
-from functools import partial
 
 from provision.access import homes
 from provision.access.homes import Home, Homes, find_copies
@@ -21,6 +20,8 @@ from provision.cluster.placement.updates import update
 from provision.cluster.survey.changes import Effect
 from provision.cluster.swarm import restore as swarm_restore
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, latest_error
+from provision.cluster.swarm.recover import LeadAlone, PinToData
+from provision.cluster.swarm.restore_steps import EndRestore
 from provision.data.contents import Backup
 from provision.data.observe import observe, observe_swarm
 from provision.data.planning.placement import data_effect
@@ -82,13 +83,15 @@ class Workloads:
     def restore_swarm(
         self, operation: SwarmOperation, archive: bytes, manager: Node | None
     ) -> None:
-        swarm_restore.restore(
-            operation,
-            archive,
-            swarm_restore.prepare(operation, archive, manager),
-            on_leader=partial(self._place, operation),
-            on_members=partial(use_saved_images, operation, self._backup, DRAIN_TIMEOUT),
-        )
+        """Plan and run these steps now, because the machines did not exist at the approval."""
+        is_pinned = False
+        for step in swarm_restore.prepare(operation, archive, manager):
+            if isinstance(step, EndRestore):
+                use_saved_images(operation, self._backup, DRAIN_TIMEOUT)
+            if not (is_pinned and isinstance(step, PinToData)):
+                step.run(operation)
+            if isinstance(step, LeadAlone):
+                is_pinned = self._place(operation)
 
     def _place(self, operation: SwarmOperation) -> bool:
         """Send each service to the successors of its nodes. Return False for format 1."""

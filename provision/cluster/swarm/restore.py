@@ -5,22 +5,14 @@ https://docs.docker.com/engine/swarm/admin_guide/#restore-from-a-backup
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-
 from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.cluster.survey.look import look
 from provision.cluster.swarm import backup, recovery_plan
-from provision.cluster.swarm.recover import (
-    LeadAlone,
-    PinToData,
-)
-from provision.cluster.swarm.restore_steps import EndRestore, digest
-from provision.cluster.swarm.state import (
-    read_membership,
-)
+from provision.cluster.swarm.restore_steps import digest
+from provision.cluster.swarm.state import read_membership
 from provision.errors import MachineError
 
 
@@ -45,28 +37,3 @@ def prepare(
     is_begun = journal.RESTORE.read(operation.cluster.store).strip() == digest(content)
     name = node.name if node else ""
     return recovery_plan.restore(nodes, survey, about, content, name, is_begun=is_begun)
-
-
-def restore(
-    operation: Operation,
-    content: bytes,
-    plan: Sequence[Action[Operation]],
-    *,
-    on_leader: Callable[[], bool] = bool,
-    on_members: Callable[[], object] = bool,
-) -> None:
-    """Run the steps as part of a rebuild, whose machines did not exist when it was approved.
-
-    Parameters:
-        content: has no effect, because the plan contains the backup.
-        on_leader: called as soon as the manager leads. Returns whether it has pinned the services.
-        on_members: called when all nodes have joined.
-    """
-    is_pinned = False
-    for step in plan:
-        if isinstance(step, EndRestore):
-            on_members()
-        if not (is_pinned and isinstance(step, PinToData)):
-            step.run(operation)
-        if isinstance(step, LeadAlone):
-            is_pinned = on_leader()
