@@ -9,6 +9,7 @@ from typing import Any
 
 from provision.cluster.act.steps import Step
 from provision.cluster.connections.machine_lookup import ClusterMachine, by_cluster
+from provision.cluster.credentials import docker_tls
 from provision.cluster.data import saved_volumes
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.inventories.roles import refuse_succession
@@ -20,10 +21,8 @@ from provision.cluster.nodes.steps import Unpin
 from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
-from provision.cluster.survey.effects import of_temporary_containers
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.restart import of_restart
-from provision.cluster.swarm.restart_steps import ConfigureEngines
+from provision.cluster.swarm.restart_steps import ConfigureEngines, effects_of
 from provision.cluster.swarm.upgrade import machine_steps
 from provision.errors import UsageError
 from provision.machines.driver import Progress
@@ -140,7 +139,11 @@ def regenerate(
     """
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        names = list(execution.cluster.endpoints) if client else names
+        cluster = execution.cluster
+        if not client:
+            docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(cluster.store))
+        due = cluster.endpoints if client else docker_tls.due(cluster)
+        names = [name for name in cluster.endpoints if name in names or name in due]
         issue = IssueCertificates(names, client, expected=_restarts(execution.survey, names))
         question = f"Replace certificates and restart Docker on {', '.join(names)}?"
         return execution.bind([issue], question)
@@ -180,6 +183,4 @@ def provision(
 
 
 def _restarts(survey: Survey, names: Sequence[str]) -> list[Effect]:
-    return of_restart(survey, names) + [
-        e for n in names for e in of_temporary_containers(survey, n)
-    ]
+    return [effect for name in names for effect in effects_of(survey, name)]

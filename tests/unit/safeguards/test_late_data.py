@@ -7,6 +7,7 @@ import io
 import pytest
 
 from provision.cli.app import EXIT_ABORTED
+from provision.cluster.credentials.docker_tls import TlsFiles
 from tests.unit.safeguards.lab import DB
 
 
@@ -122,3 +123,14 @@ def test_only_the_plan_of_a_removal_surveys_the_other_workers(lab):
     later = lab.events[lab.events.index(lab.seen("docker_node .*'drain'")[0]) :]
     assert "lab-node-3 GET /volumes" in later
     assert "lab-node-2 GET /volumes" not in later
+
+
+def test_new_certificates_name_every_engine_that_restarts(lab):
+    line, files = "machine regenerate-certs 2 --force", TlsFiles.of(lab.store)
+    lab.run(line)
+    lab[3].start("plain", "rows")
+    assert "lab-node-3" not in lab.run(f"{line} --check")
+    files.server("lab-node-3")[0].unlink()
+    assert "will restart: container plain on lab-node-3" in lab.run(f"{line} --check")
+    files.authority[1].unlink()
+    lab.refuse(f"{line} --check", "key of the certificate authority")
