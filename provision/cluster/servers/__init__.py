@@ -6,12 +6,7 @@
 
 from provision.cluster.servers.adoption import find_new, require_free
 from provision.cluster.servers.arguments import destination, read_servers
-from provision.cluster.servers.requirements import (
-    check_host_names,
-    names,
-    require_host_names,
-    unknown,
-)
+from provision.cluster.servers.requirements import check_host_names, names, unknown
 
 __all__ = [
     "check_host_names",
@@ -20,6 +15,5 @@ __all__ = [
     "names",
     "read_servers",
     "require_free",
-    "require_host_names",
     "unknown",
 ]

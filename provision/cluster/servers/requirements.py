@@ -135,11 +135,6 @@ def _login_hint(server: DeclaredNode, reason: str) -> str:
     )
 
 
-def require_host_names(cluster: Cluster, survey: Survey) -> None:
-    """Raise UsageError if Swarm or Consul cannot use the names of servers, or tell them apart."""
-    host_names.refuse(cluster, survey)
-
-
 def check_host_names(view: ClusterView, names: Sequence[str]) -> list[Finding]:
     """Ask servers for their host names, and return a finding for each one that has changed."""
 
