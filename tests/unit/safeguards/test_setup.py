@@ -1,6 +1,7 @@
 """The plans of `up`, `bootstrap`, and the commands that share or extend a cluster."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -13,6 +14,7 @@ from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.up import up
 from provision.errors import UsageError
+from provision.verify.checks import network_agents
 
 
 def shrink(lab, prompt, **options):
@@ -166,3 +168,16 @@ def test_unfinished_work_does_not_block_a_revocation(lab, monkeypatch):
     work = unfinished.Work("a restart", "bootstrap", lambda _: pytest.fail("it cannot be finished"))
     monkeypatch.setattr(unfinished, "read", lambda *_: [work])
     lab.run("cluster revoke ann --no-rotate")
+
+
+@pytest.mark.parametrize("line", ["up", "cluster grant ann", "bootstrap"])
+def test_an_unforeseen_restart_of_docker_has_the_lock(lab, line, monkeypatch):
+    lab.run("up")
+    lab.outdated, locks = [lab[2].name], []
+    cut_off = [network_agents.CutOff(lab[2].name, "is cut off", is_final=True)]
+    gossip = SimpleNamespace(findings=lambda _: [], settle=lambda *_: [] if locks else cut_off)
+    monkeypatch.setattr(network_agents, "gossip", gossip)
+    monkeypatch.setattr("provision.cluster.sharing.access._check_nodes", lambda *_, **__: [])
+    with lab.at("'begin'", lambda: locks.append(lab.swarm.names("configs"))):
+        lab.run(line)
+    assert (locks, lab.swarm.names("configs")) == ([["provision-lock-cluster"]], [])
