@@ -13,7 +13,6 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from typing import IO, Any
 
-from provision.access.homes import on_node
 from provision.agent import data, data_extraction, data_packing, data_staging
 from provision.agent.survey import stored
 from provision.cluster.cluster import Cluster
@@ -87,9 +86,9 @@ def unpack(
 def switch(operation: Operation, node: str, sources: Sequence[str], *, empty: bool = False) -> None:
     """Put unpacked files, or none, in place of the present ones, which are kept."""
     stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
-    for path in on_node(
-        operation.view, operation.cluster.node(node), "switch", list(sources), stamp, empty
-    ):
+    target, action = operation.cluster.node(node), "put the files in place"
+    arguments = list(sources), stamp, empty
+    for path in operation.view.call(target, data_staging.switch, *arguments, action=action):
         operation.progress(clean(f"note: {node}: the previous files are in {path}"))
 
 

@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import IO, Any
 
 from provision import whole_file
-from provision.access.homes import on_node
 from provision.access.view import NoAnswer, Node
 from provision.agent import data, disks
 from provision.agent.data_extraction import extract
@@ -117,7 +116,7 @@ def _sources(
 
     paths = {posixpath.normpath(path) for path in folders if path.startswith("/")}
     names = [*options, *sorted(filter(is_data, paths))]
-    copies = on_node(operation.view, node, "examine", names, False)
+    copies = operation.view.call(node, data.examine, names, False, action="examine its data")
     real = {s: copies[s]["path"] for s in names if s in copies and copies[s].get("is_local", True)}
     own = [real[name] for name in options if name in real and "device" not in options[name]]
     real = {s: path for s, path in real.items() if is_data(path) or data.innermost(path, own)}
@@ -165,7 +164,7 @@ def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) ->
         for row in cargo.volumes
     ]
     # A deployment may have marked the data since the plan.
-    copies = on_node(operation.view, node, "examine", names, False)
+    copies = operation.view.call(node, data.examine, names, False, action="examine its data")
     for name, source in cargo.sources.items():
         saved.sources[name] = Source(copies[name]["path"], source.size, copies[name]["tokens"])
     saved.archives = digests
@@ -266,7 +265,7 @@ def _unpack_all(operation: Operation, node: Node, saved: SavedVolumes) -> None:
         operation.view.engine(node, "create a volume").post("/volumes/create", volume)
     if not (names := saved.names):
         return
-    if users := on_node(operation.view, node, "users", names):
+    if users := operation.view.call(node, data.users, names, action="list its containers"):
         raise MachineError(
             f"its place on the new machine is in use by {_names(users)}",
             hint="stop these containers, and run the same command again",
@@ -284,7 +283,7 @@ def _unpack_all(operation: Operation, node: Node, saved: SavedVolumes) -> None:
         _unpack_format_1(operation, node, saved)
     for name, source in saved.sources.items():
         for token in source.tokens:
-            on_node(operation.view, node, "mark", {name: {}}, token)
+            operation.view.call(node, data.mark, {name: {}}, token, action="mark its data")
         kind = "folder" if name.startswith("/") else "volume"
         operation.progress(clean(f"{node.name}: restored {kind} {name}"))
 
@@ -302,7 +301,10 @@ def _unpack_format_1(operation: Operation, node: Node, saved: SavedVolumes) -> N
 
 
 def _require_room(operation: Operation, node: Node, sources: Mapping[str, Source]) -> None:
-    copies, needed = on_node(operation.view, node, "examine", list(sources), False), Counter[str]()
+    copies = operation.view.call(
+        node, data.examine, list(sources), False, action="examine its data"
+    )
+    needed = Counter[str]()
     paths = [
         copies[s]["path"] if "tokens" in copies.get(s, ()) else sources[s].path for s in sources
     ]
@@ -318,7 +320,8 @@ def _require_room(operation: Operation, node: Node, sources: Mapping[str, Source
 
 
 def _writers(operation: Operation, node: Node, sources: list[str]) -> list[dict[str, Any]]:
-    users = on_node(operation.view, node, "users", sources, ["running", "paused", "restarting"])
+    states = ["running", "paused", "restarting"]
+    users = operation.view.call(node, data.users, sources, states, action="list its containers")
     return [user for user in users if user["writes"]]
 
 

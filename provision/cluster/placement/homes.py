@@ -14,9 +14,9 @@ from provision.access.homes import (
     Home,
     Homes,
     label,
-    on_node,
 )
 from provision.access.view import ClusterView
+from provision.agent import data as agent
 from provision.cluster.placement.rules import at_home
 from provision.cluster.placement.updates import amend, set_labels, update
 
@@ -26,7 +26,8 @@ def marked(
 ) -> Home:
     """Mark a node's copy of the data with a new token, and return the home to record."""
     home = Home(service, node, secrets.token_hex(8), sorted(data))
-    on_node(view, next(n for n in view.nodes if n.name == node), "mark", data, home.token)
+    target = next(n for n in view.nodes if n.name == node)
+    view.call(target, agent.mark, data, home.token, action="mark its data")
     return home
 
 

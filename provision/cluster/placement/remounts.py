@@ -9,8 +9,9 @@ from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any
 
-from provision.access.homes import Homes, constraints, on_node, replicas
+from provision.access.homes import Homes, constraints, replicas
 from provision.access.view import NoAnswer
+from provision.agent import data as agent
 from provision.agent.docker.service_state import is_job
 from provision.agent.engine_api import segment
 from provision.cluster.journal import REMOUNT
@@ -40,7 +41,8 @@ def stop(
 def note_users(operation: Operation, node: str, sources: Sequence[str]) -> None:
     """Remember the containers that mount these sources now, so that ``resume`` replaces them."""
     states = ["running", "paused"]
-    rows = on_node(operation.view, operation.cluster.node(node), "users", sources, states, False)
+    target, action = operation.cluster.node(node), "list its containers"
+    rows = operation.view.call(target, agent.users, sources, states, False, action=action)
     _add(operation, "containers", {row["id"]: [node, row["service"], row["name"]] for row in rows})
 
 
