@@ -18,7 +18,7 @@ from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.survey.changes import Effect
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
-from provision.verify.checks.consul_catalog import OTHER_ID, read_mismatches
+from provision.verify.checks.consul_catalog import read_mismatches
 from provision.waiting import attempts
 
 REFUSAL_TIMEOUT = 5.0
@@ -88,7 +88,7 @@ def reconcile(
         try:
             wrong = read_mismatches(view, server)
             if outdated is None:
-                other_ids = {entry.node for entry in wrong if entry.problem == OTHER_ID}
+                other_ids = {entry.node for entry in wrong if entry.has_other_id}
                 outdated = _outdated_clients(view, server, other_ids, check=check)
                 # Clients come first, because a corrected ID no longer reveals their certificates.
                 if outdated and restart and not check:

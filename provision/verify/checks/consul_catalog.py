@@ -61,6 +61,7 @@ class Mismatch:
     node: str
     problem: str
     repair: Sequence[tuple[str, Row]]
+    has_other_id: bool = False
 
 
 def mismatches(
@@ -95,7 +96,8 @@ def _agent_mismatches(listed: Catalog, entry: Row, member: Row) -> Iterator[Mism
     if entry and entry["ID"] != tags["id"]:
         # Only a node without an ID accepts a new one. Removing the node instead would also remove
         # its services, and release its locks.
-        yield Mismatch(name, OTHER_ID, [(_REGISTER, node | {"ID": ""}), (_REGISTER, node)])
+        requests = [(_REGISTER, node | {"ID": ""}), (_REGISTER, node)]
+        yield Mismatch(name, OTHER_ID, requests, has_other_id=True)
     elif not has_address or listed.health.get(name) != "passing":
         problem = f"is not listed as alive at {member['Addr']} in Consul's catalog"
         yield Mismatch(name, problem, [(_REGISTER, node)])
