@@ -146,11 +146,6 @@ Copies = Mapping[str, Mapping[str, Copy]]
 """Maps the nodes that answer to the volumes and paths that they have."""
 
 
-def on_node(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
-    """Call a function of ``provision.agent.data`` on a node. Raises NoAnswer."""
-    return view.probe(node, "data", step, arguments, action="access the data of services")
-
-
 def find_copies(
     view: ClusterView, sources: Collection[str], *, measure: bool = False, partly: bool = False
 ) -> Copies:

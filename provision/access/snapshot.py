@@ -14,7 +14,6 @@ from typing import Any, Literal, TypeVar, get_args
 from provision.access.view import (
     Answer,
     ClusterView,
-    Finding,
     HttpRequest,
     HttpResponse,
     NoAnswer,
@@ -104,23 +103,6 @@ def read(
         raise NoAnswer(replace(error.finding, node=node.name)) from None
     except (AttributeError, LookupError, TypeError, ValueError) as error:
         raise NoAnswer.for_action(action, node, f"its answer cannot be read: {error!r}") from None
-
-
-def gather(
-    view: ClusterView, nodes: Sequence[Node], read_node: Callable[[Node], Result]
-) -> tuple[dict[str, Result], dict[str, Finding]]:
-    """Read nodes in parallel. Return the results in their order, and the failures, by name."""
-    results, failures = {}, {}
-
-    def ask(node: Node) -> tuple[()]:
-        try:
-            results[node.name] = read_node(node)
-        except NoAnswer as error:
-            failures[node.name] = error.finding
-        return ()
-
-    view.for_each(nodes, ask)
-    return {node.name: results[node.name] for node in nodes if node.name in results}, failures
 
 
 def of(view: ClusterView, node: Node, *parts: Part) -> NodeState:

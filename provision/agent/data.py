@@ -308,11 +308,6 @@ def is_folder(path: str) -> bool:
     return os.path.isdir(path) and not os.path.islink(path)
 
 
-STEPS: Dict[str, Callable[..., Any]] = {
-    step.__name__: step for step in (examine, existing, rename_volume, mark, unmark, users, writers)
-}
-
-
 def main(step: Callable[..., None], arguments: Sequence[Any]) -> None:
     """Run ``pack`` or ``unpack``, after those of a killed command have ended.
 

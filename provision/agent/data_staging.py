@@ -17,7 +17,6 @@ import sys
 from contextlib import contextmanager, suppress
 from typing import (
     Any,
-    Callable,
     Collection,
     Dict,
     Iterator,
@@ -355,10 +354,3 @@ def create_folder(source: str, is_unpacked: bool, owner: Optional[Sequence[int]]
         os.rename(new, path)
     data.remove(_plan_file(source))
     data.remove(_beside(path))
-
-
-STEPS: Dict[str, Callable[..., Any]] = {
-    **data.STEPS,
-    "create_folder": create_folder,
-    "switch": switch,
-}

@@ -147,13 +147,6 @@ def accepting_ports(address: str, ports: List[int]) -> List[int]:
         return [port for port, is_open in zip(ports, pool.map(accepts, ports)) if is_open]
 
 
-def data(step: str, arguments: List[Any]) -> Any:
-    """Examine or mark the data of services. See ``provision.agent.data``."""
-    from provision.agent.data_staging import STEPS
-
-    return STEPS[step](*arguments)
-
-
 def call(module: str, function: str, arguments: List[Any]) -> Any:
     """Call a function of the agent for ``ClusterView.call``."""
     return getattr(importlib.import_module("provision.agent." + module), function)(*arguments)
@@ -162,7 +155,7 @@ def call(module: str, function: str, arguments: List[Any]) -> Any:
 # Users' checks name these in ``ClusterView.probe``.
 PROBES: Dict[str, Callable[..., Any]] = {
     function.__name__: function
-    for function in (open_port, validity, answers_plain_rpc, consul_addresses, data, call)
+    for function in (open_port, validity, answers_plain_rpc, consul_addresses, call)
 }
 
 SPEC = Spec(

@@ -125,12 +125,6 @@ class Agents:
 
     def _probe(self, machine, name, arguments):
         """Run a call of the agent. ``agent_MODULE.py`` beside this file simulates a module."""
-        match name, arguments:
-            case "data", ["existing", [paths]]:
-                return [path for path in paths if machine.path(path).exists()]
-            case "data", ["rename_volume", [old, new, labels]]:
-                with machine.following(old, new):
-                    return data.rename_volume(old, new, labels)
         module, function, values = arguments if name == "call" else (name, None, None)
         with suppress(ModuleNotFoundError):
             stand_ins = import_module(f"tests.unit.safeguards.agent_{module.replace('.', '_')}")
