@@ -60,6 +60,15 @@ _WALK_SECONDS = 10
 _DIGEST_BYTES = 16 << 20
 
 
+class Disturbed(OSError):
+    """Files keep changing during their copy. ``main`` then exits with ``EX_TEMPFAIL``."""
+
+    def __init__(self, path: str) -> None:
+        super().__init__(
+            f"something else wrote to {path} while the containers that use it were paused"
+        )
+
+
 class Place(NamedTuple):
     """The location of a source on this node.
 
@@ -318,4 +327,5 @@ def main(step: Callable[..., None], arguments: Sequence[Any]) -> None:
         try:
             step(*arguments)
         except (OSError, subprocess.CalledProcessError) as error:
-            sys.exit(str(error))
+            sys.stderr.write(f"{error}\n")
+            sys.exit(os.EX_TEMPFAIL if isinstance(error, Disturbed) else 1)

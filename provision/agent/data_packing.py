@@ -26,9 +26,6 @@ from typing import IO, Dict, Iterable, Iterator, List, NamedTuple, Optional, Seq
 from provision.agent import data
 from provision.agent.survey.stored import REMOTE_TYPES
 
-DISTURBED = "something else wrote to"
-"""The beginning of the error for files that keep changing."""
-
 _CREATE = (
     *("--format=posix", "--sparse", "--blocking-factor=128", "--no-recursion"),
     # Without volatile fields, equal files give equal bytes, which restic stores only once.
@@ -50,11 +47,6 @@ _BLOCK = 1 << 15
 _RETRY_SECONDS = (1, 2, 4)
 _LINKS_PER_TAR = 20_000
 """tar remembers each file that has several names."""
-
-
-class _Disturbed(OSError):
-    def __init__(self, path: str) -> None:
-        super().__init__(f"{DISTURBED} {path} while the containers that use it were paused")
 
 
 class _Entry(NamedTuple):
@@ -299,7 +291,7 @@ def _copy_changes(
     scan, has_gaps = _scan(lists, find)
     end = time.time_ns()
     if has_gaps:
-        raise _Disturbed(", ".join(tops))
+        raise data.Disturbed(", ".join(tops))
     changed = _with_relatives(lists, lists.subtract(scan, copied), scan)
     unsure = _archive(lists, changed, tops, target, is_final=True)
     for entry in _entries(changed):
@@ -307,7 +299,7 @@ def _copy_changes(
         is_same = status and status.st_ctime_ns == entry.changed_ns and entry.path not in unsure
         # A stamp in the future is an old one, from before the clock was set back.
         if not is_same or start < entry.changed_ns <= end or end < start:
-            raise _Disturbed(os.fsdecode(entry.path))
+            raise data.Disturbed(os.fsdecode(entry.path))
     return scan
 
 
@@ -358,7 +350,7 @@ def pack(sources: Sequence[str]) -> None:
                     if any(os.path.realpath(t) != t or not os.path.exists(t) for t in tops):
                         raise OSError(f"one of {', '.join(sources)} was removed during the copy")
                 break
-            except _Disturbed:
+            except data.Disturbed:
                 if delay is None:
                     raise
                 changes.close()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import secrets
 import shlex
 import tempfile
@@ -15,7 +16,6 @@ from pathlib import Path
 from typing import IO, Any
 
 from provision.access.view import NoAnswer
-from provision.agent.data_packing import DISTURBED
 from provision.cluster.act.steps import Action
 from provision.cluster.connections import node_ssh
 from provision.cluster.consul import backup as consul_backup
@@ -73,17 +73,17 @@ class BackupRun:
         tags = [*tags, self.cluster_tag, f"run={self.token}"]
         return self.repository.store(name, self.operation.cluster.name, tags, source)
 
-    def add(self, part: Part, write: Callable[[IO[bytes]], object]) -> str:
-        """Store a part, and return "" or why its node has failed."""
+    def add(self, part: Part, write: Callable[[IO[bytes]], object]) -> MachineError | None:
+        """Store a part, and return the error if its node has failed."""
         try:
             self.parts.append(replace(part, snapshot=self.store(part.name, [contents.PART], write)))
         except EmptyInput:
-            return "it printed nothing"
+            return MachineError("it printed nothing")
         except RepositoryError:
             raise
         except MachineError as error:
-            return error.message or "it failed without a message"
-        return ""
+            return error if error.message else MachineError("it failed without a message")
+        return None
 
     def announce(self, step: Action[BackupRun]) -> None:
         self.operation.progress(clean(step.describe().replace("save", "saving", 1)))
@@ -123,9 +123,10 @@ class SaveData(Action[BackupRun]):
         pack = partial(
             archives.pack, operation.cluster, node, self.sources, progress=operation.progress
         )
-        if reason := backup.add(self.part, pack):
-            line = f"{self.describe().removeprefix('save ')}: {reason}"
-            if self.may_be_busy and DISTURBED in reason:
+        if error := backup.add(self.part, pack):
+            line = f"{self.describe().removeprefix('save ')}: {error.message}"
+            is_busy = isinstance(error, node_ssh.ProgramFailed) and error.code == os.EX_TEMPFAIL
+            if self.may_be_busy and is_busy:
                 operation.progress(clean(f"warning: not saved: {line}"))
             else:
                 backup.missing.append(line)
@@ -149,8 +150,8 @@ class SaveDump(Action[BackupRun]):
             node_ssh.stream(cluster, self.node, remote, root=True, stdin=script, stdout=target)
 
         backup.announce(self)
-        if reason := backup.add(Part("dump", f"{self.service}.dump", self.node), write):
-            backup.failed_dumps.append(f"the dump of {self.service}: {reason}")
+        if error := backup.add(Part("dump", f"{self.service}.dump", self.node), write):
+            backup.failed_dumps.append(f"the dump of {self.service}: {error.message}")
 
 
 @dataclass(frozen=True)
@@ -175,15 +176,16 @@ class SaveImages(Action[BackupRun]):
             return
         for name, holders in self.images.items():
             for node in dict.fromkeys([self.node, *holders]):
-                if not (reason := self._save(backup, node, [name])):
+                if not (error := self._save(backup, node, [name])):
                     break
+                line = f"image {name}: {error.message}"
             else:
                 if name in self.required:
-                    backup.missing.append(f"image {name}: {reason}")
+                    backup.missing.append(line)
                 else:
-                    backup.operation.progress(clean(f"warning: not saved: image {name}: {reason}"))
+                    backup.operation.progress(clean(f"warning: not saved: {line}"))
 
-    def _save(self, backup: BackupRun, node: str, names: Sequence[str]) -> str:
+    def _save(self, backup: BackupRun, node: str, names: Sequence[str]) -> MachineError | None:
         own = {name: self.images[name][node] for name in names}
         part = Part(
             "images", f"images-{node}.tar", node, images={n: i.content for n, i in own.items()}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import base64
+import io
 import json
 import shlex
 import subprocess
@@ -18,6 +19,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 from provision.agent import data, data_packing, data_staging, probe, restart
 from provision.agent.engine_api import EngineError
 from provision.agent.modules import docker_node
+from provision.cluster.connections.node_ssh import ProgramFailed
 from provision.errors import MachineError, Unreachable
 from provision.transport.session import Reply
 from tests.unit.safeguards import engine
@@ -163,9 +165,15 @@ class Agents:
             file.write(content)
             file.seek(0)
             self.streams.stdin = self.streams.stdout = SimpleNamespace(buffer=file)
+            self.streams.stderr, self.streams.exit = io.StringIO(), self._exit
             data.main(data_packing.pack if step == "pack" else data_staging.unpack, arguments)
             file.seek(0)
             return file.read()
+
+    def _exit(self, code):
+        raise ProgramFailed(
+            self.streams.stderr.getvalue().strip(), host=self.current.name, code=code
+        )
 
     def _snapshot(self, remote, content):
         action = "inspect" if "inspect" in remote else "restore" if "PUT" in remote else "save"

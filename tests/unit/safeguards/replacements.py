@@ -19,7 +19,6 @@ from provision.agent.engine_api import Engine, EngineError, query_string
 from provision.cluster.cluster import Cluster
 from provision.cluster.planning.dry_run import _Results
 from provision.cluster.swarm.restart import NEEDS_RESTART, Outdated
-from provision.errors import MachineError
 from provision.runner.events import HostFinished
 from tests.unit.safeguards.driver import Driver
 from tests.unit.safeguards.swarm import refusal
@@ -97,9 +96,7 @@ def replace_outside(lab, patch):
         "agent.data.locate": lambda source: locate(
             str(agents.current.path(source)) if source[0] == "/" else source
         ),
-        "agent.data.sys": SimpleNamespace(
-            exit=lambda text: bug(MachineError(text, host=agents.current.name))
-        ),
+        "agent.data.sys": agents.streams,
         "agent.data_packing.sys": agents.streams,
         "agent.data_staging.sys": agents.streams,
         "agent.data_packing._RETRY_SECONDS": (0,),
