@@ -4,7 +4,8 @@ from provision.agent import data
 
 
 def existing(lab, machine, paths):
-    return [path for path in paths if machine.path(path).exists()]
+    # A simulated Engine reports its data folder with the machine's root.
+    return [path for path in paths if machine.path(path.removeprefix(str(machine.root))).exists()]
 
 
 def rename_volume(lab, machine, old, new, labels):
