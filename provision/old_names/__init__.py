@@ -36,8 +36,7 @@ class Successor(NamedTuple):
 def table() -> dict[str, dict[str, Successor]]:
     """Return the successors by old module and old name."""
     modules: dict[str, dict[str, Successor]] = {}
-    files = sorted(Path(__file__).parent.glob("table*.txt"))
-    for line in (line for file in files for line in file.read_text().splitlines()):
+    for line in Path(__file__).with_name("table.txt").read_text().splitlines():
         if not line or line.startswith("#"):
             continue
         old_module, new_module, *entries = line.split()
