@@ -111,7 +111,7 @@ def _daemon_json() -> Optional[str]:
     return None
 
 
-def of_docker(root: str, node: Dict[str, Any], error: str) -> List[File]:
+def of_docker(root: str, node: Dict[str, Any], error: str = "") -> List[File]:
     """Return Docker's files. Those whose damage it may tolerate count only after an ``error``."""
     # Docker writes the node's certificate after its key and the authority.
     has_identity = bool(error) and os.path.exists(root + "/swarm/certificates/swarm-node.crt")
@@ -169,7 +169,7 @@ def _node_id(data: str, address: str) -> Optional[str]:
     return ids.pop().decode() if len(ids) == 1 else None
 
 
-def of_consul(data: str, node: Dict[str, Any], error: str) -> List[File]:
+def of_consul(data: str, node: Dict[str, Any], error: str = "") -> List[File]:
     """Return Consul's files, like ``of_docker``."""
     data = glob.escape(data)
     files = [
@@ -195,7 +195,7 @@ def of_consul(data: str, node: Dict[str, Any], error: str) -> List[File]:
     return files
 
 
-def damaged(kinds: List[File], error: str) -> List[File]:
+def damaged(kinds: List[File], error: str = "") -> List[File]:
     """Return the files that are not usable, with their paths.
 
     Parameters:

@@ -295,14 +295,14 @@ def restore(
     from provision.cluster.images.steps import CopyImages
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.backup import read_backup
-    from provision.cluster.swarm.restore import prepare
+    from provision.cluster.swarm.restore import plan_restore
 
     archive = read_backup(
         file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     )
 
     def plan(operation: SwarmOperation) -> list[Step]:
-        actions = prepare(operation, archive, operation.cluster.node(node) if node else None)
+        actions = plan_restore(operation, archive, operation.cluster.node(node) if node else None)
         return [a.bound(operation, "Restore this backup?") for a in (*actions, CopyImages())]
 
     change_cluster(ctx, SwarmOperation, plan, consent=consent(yes=yes))

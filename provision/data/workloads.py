@@ -85,7 +85,7 @@ class Workloads:
     ) -> None:
         """Plan and run these steps now, because the machines did not exist at the approval."""
         is_pinned = False
-        for step in swarm_restore.prepare(operation, archive, manager):
+        for step in swarm_restore.plan_restore(operation, archive, manager):
             if isinstance(step, EndRestore):
                 use_saved_images(operation, self._backup, DRAIN_TIMEOUT)
             if not (is_pinned and isinstance(step, PinToData)):

@@ -1,7 +1,7 @@
 """The modules and names of earlier releases, which stand for today's.
 
-``table.txt`` and ``moved`` say where each one is now, and ``removed``, ``clusters``, ``data`` and
-``stacks`` have those without an exact successor.
+``table.txt`` and ``moved`` say where each one is now, and the other modules have those
+without an exact successor.
 ``provision.old_imports`` imports this package when a program asks for something that is missing.
 """
 

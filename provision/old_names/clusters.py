@@ -8,11 +8,15 @@ from typing import Any, TypeVar
 import click
 
 from provision.access.swarm import Member, answering_manager, member
-from provision.access.view import Node
+from provision.access.view import ClusterView, Node
 from provision.cli.context import settings
 from provision.cli.operation import confirm
 from provision.cli.plan import show
 from provision.cluster.cluster import Cluster, requested_declaration
+from provision.cluster.commands.monitoring import plan_installation, prometheus_of
+from provision.cluster.drills import choice
+from provision.cluster.drills.leaders import FindLeader
+from provision.cluster.leaders import consul_leader
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import apply
 from provision.cluster.model.shape import Shape, request_of
@@ -21,6 +25,7 @@ from provision.cluster.placement import hold
 from provision.cluster.planning.proposal import Plan, compare
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.cluster.swarm.restart import restart_engines
+from provision.errors import MachineError
 from provision.machines.store import ClusterState, ClusterStore
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
 
@@ -108,3 +113,31 @@ def member_of_node(operation: Operation, node: Node) -> Member:
 def change(operation: Operation, manager: Node, member: Member, **args: object) -> None:
     """Change a node's entry in the swarm, with the arguments of the module docker_node."""
     hold.change(operation, manager, member.id, **args)
+
+
+def install_monitoring(operation: Operation, node: str | None) -> Node:
+    """Install exporters and Prometheus, and return the node of Prometheus."""
+    for step in plan_installation(operation, node):
+        step.run()
+    return prometheus_of(operation.cluster)
+
+
+def first_servers_leader(view: ClusterView) -> Node | None:
+    """Return the Consul leader that the first server follows."""
+    return consul_leader(view, view.servers[0]) if view.has_consul else None
+
+
+def require_leader(find_leader: FindLeader, view: ClusterView, source: Node, name: str) -> Node:
+    """Return the leader that a node follows. Raises MachineError."""
+    if leader := find_leader(view, source):
+        return leader
+    hint = "run `provision status` to see how to repair the cluster"
+    raise MachineError(f"{name} has no leader", hint=hint)
+
+
+def require_others(view: ClusterView, node: Node) -> None:
+    """Raise UsageError if the cluster cannot work without this node."""
+    nodes, managers, servers = (
+        [other.name for other in group] for group in (view.nodes, view.managers, view.servers)
+    )
+    choice.follower(choice.Situation(nodes, managers, servers, (), target=node.name))

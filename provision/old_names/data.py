@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from provision.access.homes import Home, Homes
+from provision.access.homes import Home, Homes, Spec
 from provision.cluster.act.steps import Step
 from provision.cluster.operation import Operation
+from provision.cluster.placement import rules
 from provision.data import commands
 from provision.data.contents import Backup, Part
 from provision.data.planning.restore import Request
@@ -49,3 +50,8 @@ def unpack(
 def places(homes: Homes) -> dict[str, Home]:
     services = [row for row in homes.engine.get("/services") if row["Spec"]["Name"] in homes.specs]
     return Snapshot(homes, (), (), services, homes.engine.get("/tasks")).places
+
+
+def candidates(homes: Homes, specs: Collection[Spec], planned: Collection[str] = ()) -> list[str]:
+    tasks = homes.engine.get("/tasks", {"filters": {"desired-state": ["running"]}})
+    return rules.candidates(homes, tasks, specs, planned)

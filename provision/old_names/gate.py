@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
-from provision.cluster.act.steps import Reach, Step
+from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster
+from provision.cluster.gate import unfinished
 from provision.cluster.gate.executor import Execution, Planner, execute, guard_project
+from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect
+from provision.machines.driver import Progress
+from provision.runner.events import Subscriber
+from provision.transport.pool import SessionPool
+
+Scope = Literal["nodes", "machines", "state", "files", "services"]
 
 _REACH = {"nodes": Reach.NODES, "machines": Reach.MACHINES, "files": Reach.WORKSPACE}
 
@@ -38,3 +47,30 @@ def change(
         ]
 
     return execute(workspace, names, steps, check=rehearses, **options)
+
+
+def run_actions(operation: Operation, actions: Iterable[Action[Operation]]) -> Any:
+    """Return the last action's result. As in 0.5.0, asking and locking are up to the caller."""
+    return [None, *(action.run(operation) for action in actions)][-1]
+
+
+def single_step(
+    description: str, run: Callable[..., Any], *arguments: Any, **options: Any
+) -> Callable[[Any], list[Step]]:
+    return lambda first: [Step(description, partial(run, first, *arguments, **options))]
+
+
+@contextmanager
+def operation_on(
+    cluster: Cluster, progress: Progress, subscribers: Sequence[Subscriber]
+) -> Iterator[Operation]:
+    with SessionPool() as sessions:
+        yield Operation(cluster, sessions, partial(progress, ""), subscribers)
+
+
+def settle(operation: Operation, *, check: bool) -> None:
+    for work in unfinished.read(operation.cluster.store, operation.view):
+        if work.finish and not check:
+            work.finish(operation)
+        else:
+            operation.progress(f"warning: {work}")

@@ -85,8 +85,11 @@ def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> 
     return Cargo(volumes, _sources(operation, node, volumes, folders))
 
 
-def measure(operation: Operation, node: Node, images: Collection[str], cargo: Cargo) -> Cargo:
+def measure(
+    operation: Operation, node: Node, images: Collection[str], cargo: Cargo | None = None
+) -> Cargo:
     """Add the images that a node has to its data. Raises UsageError if there is no room here."""
+    cargo = find_data(operation, node) if cargo is None else cargo
     engine, details = operation.view.engine(node, "read an image"), {}
     for image in sorted(images):
         with suppress(NoAnswer):  # The node lacks it.

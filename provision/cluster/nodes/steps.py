@@ -229,7 +229,7 @@ class Leave(NodeAction):
         node, state = operation.cluster.node(self.node), cluster_state(operation)
         require_without(state.quorums, node.name, "remove", force=True)
         if state.members is not None:
-            swarm_departure.leave(operation, node, is_reachable=self.is_reachable)
+            swarm_departure.remove_member(operation, node, is_reachable=self.is_reachable)
         if state.consul is not None:
             consul_departure.leave(operation, node, is_reachable=self.is_reachable)
             operation.progress(f"{node.name}: left Consul")

@@ -24,7 +24,7 @@ def quorum(swarm_members: Sequence[Member]) -> Quorum:
     )
 
 
-def leave(operation: Operation, node: Node, *, is_reachable: bool) -> None:
+def remove_member(operation: Operation, node: Node, *, is_reachable: bool) -> None:
     """Remove a node from the swarm, if it is a member. Raises MachineError, and can be repeated."""
     view = operation.view
     state, identity = _membership(view, node) if is_reachable else ("", "")

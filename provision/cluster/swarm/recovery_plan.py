@@ -40,7 +40,7 @@ def recovery(remains: recover.Remains, name: str = "") -> list[Action[Operation]
             f"an interrupted recovery has already made {remains.begun} the only manager",
             hint="leave out --node to finish it, or stop Docker there to keep another state",
         )
-    copies, lost = _copies(remains.managers)
+    copies, lost = find_copies(remains.managers)
     name = name or remains.begun or max(copies, key=lambda copy: copy.last_write).node.name
     kept = next((copy for copy in copies if copy.node.name == name), None)
     if kept is None:
@@ -49,7 +49,7 @@ def recovery(remains: recover.Remains, name: str = "") -> list[Action[Operation]
             hint=f"use one of: {', '.join(copy.node.name for copy in copies)}",
         )
     node, own, survey, tasks = kept.node, copies.pop(kept), remains.survey, remains.tasks
-    summary = list(_losses(kept, list(copies), lost))
+    summary = list(losses(kept, list(copies), lost))
     effects = [Effect("replace", "the swarm's", "managers")]
     steps: list[Action[Operation]] = []
     if remains.begun:
@@ -70,7 +70,9 @@ def recovery(remains: recover.Remains, name: str = "") -> list[Action[Operation]
     ]
 
 
-def _copies(managers: Sequence[Membership]) -> tuple[dict[Membership, Identity], dict[str, str]]:
+def find_copies(
+    managers: Sequence[Membership],
+) -> tuple[dict[Membership, Identity], dict[str, str]]:
     """Return the managers that have the state, and for the name of each other one the reason."""
     copies, lost = {}, {}
     for manager in managers:
@@ -101,7 +103,7 @@ def _copies(managers: Sequence[Membership]) -> tuple[dict[Membership, Identity],
     return copies, lost
 
 
-def _losses(
+def losses(
     kept: Membership, dropped: Sequence[Membership], lost: Mapping[str, str]
 ) -> Iterator[str]:
     def state(copy: Membership) -> str:
@@ -192,7 +194,9 @@ def restore(
     present = {about.node, *(member.identity.node for member in members if member.identity)}
     return [
         *([] if is_copied else [restore_steps.CopyState(node, content, of_engine(survey, name))]),
-        recover.LeadAlone(node, ids, _summary(about, managers[name], survey), effects, drain=True),
+        recover.LeadAlone(
+            node, ids, restore_summary(about, managers[name], survey), effects, drain=True
+        ),
         restore_steps.ReturnLabels(node, about),
         recover.PinToData(node, survey, moment),
         restore_steps.UpdateMembers(node, present),
@@ -225,7 +229,7 @@ def _refuse_members(
         )
 
 
-def _summary(about: About, manager: Membership, survey: Survey) -> list[str]:
+def restore_summary(about: About, manager: Membership, survey: Survey) -> list[str]:
     lines = [*about.lines(), f"restored on  {manager.node.name}, Docker {manager.engine}"]
     if manager.engine != about.engine:
         lines.append(f"note         the backup is from Docker {about.engine}")

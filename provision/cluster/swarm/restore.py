@@ -16,7 +16,7 @@ from provision.cluster.swarm.state import read_membership
 from provision.errors import MachineError
 
 
-def prepare(
+def plan_restore(
     operation: Operation, content: bytes, node: Node | None = None
 ) -> list[Action[Operation]]:
     """Observe the nodes, and return the steps of ``recovery_plan.restore``.
