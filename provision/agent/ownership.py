@@ -21,7 +21,7 @@ def write_mark(text: str) -> None:
     if text or os.path.exists(CERTIFICATE):
         with suppress(FileExistsError):
             os.makedirs(os.path.dirname(MARK))
-            os.chmod(os.path.dirname(MARK), 0o755)
+            os.chmod(os.path.dirname(MARK), 0o755)  # nosec B103
         files.replace(MARK, text.encode(), mode=0o644)
     elif os.path.exists(MARK):
         os.remove(MARK)
