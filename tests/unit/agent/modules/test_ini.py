@@ -78,6 +78,8 @@ def test_setting_an_option_changes_nothing_else(text: str, section: str | None) 
     document = ini_document.Document(editing.lines_of(text), STYLE)
     original_text = document.text()
     assert original_text == text + ("\n" if text and not text.endswith("\n") else "")
+    is_new = document.find(section) is None
+    assert not (is_new and f"[{section}]" in map(str.rstrip, text.split("\n")))
     target = document.find(section) or document.add(section)
     document.set(target, "key", ["v"], exclusive=True, inactive=False)
     reparsed = ini_document.Document(editing.lines_of(document.text()), STYLE)
@@ -87,11 +89,7 @@ def test_setting_an_option_changes_nothing_else(text: str, section: str | None) 
     assert reparsed.unset(written_section, "key", None)
     assert sorted(reparsed.text().split("\n")) == sorted(
         ini_document.Document(editing.lines_of(original_text), STYLE).text().split("\n")
-        + (
-            [f"[{section}]"]
-            if f"[{section}]" not in map(str.rstrip, original_text.split("\n")) and section
-            else []
-        )
+        + ([f"[{section}]"] if is_new else [])
     )
 
 
