@@ -79,6 +79,8 @@ def _covers(thing, verb, subject, nodes):
     names = {f"{thing.kind} {thing.name}", f"all {thing.kind}s"}
     if thing.kind in ("task", "service"):
         names |= {f"service {thing.name}", f"stack {thing.name.partition('_')[0]}"}
+    if thing.kind in ("task", "container"):  # Without its keys, a plan cannot list them.
+        names.add("all services and containers")
     if thing.kind == "machine":
         names.add(f"node {thing.name}")
     if verb in ("stop", "restart"):  # It is obvious that nothing runs without its machine.

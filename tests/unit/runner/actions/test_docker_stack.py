@@ -106,9 +106,11 @@ def test_neither_the_module_nor_the_command_shows_values(
     (tmp_path / "e").write_text("PW=canary-new")
     client = connect(ModuleTask(SPEC.validate({"name": "st", "docker_host": engine.host})))
     monkeypatch.setattr(executor, "manager_of", lambda cluster: ("a", client))
-    monkeypatch.setattr(executor, "locked", lambda *_: nullcontext())
+    monkeypatch.setattr(executor, "stack_locked", lambda own, *_: nullcontext((own, client)))
     monkeypatch.setattr(commands, "observe", lambda nodes, swarm, request: swarm)
-    cluster = SimpleNamespace(nodes=[], view=lambda sessions: ClusterView([], FakeNodes()))
+    cluster = SimpleNamespace(
+        store=None, nodes=[], view=lambda sessions: ClusterView([], FakeNodes())
+    )
     stack = read_stack("st", [str(file)], {})
     network = {"Id": "net1", "Name": "st_default", "Scope": "swarm", "Driver": "overlay"}
     networks = [stack.networks[0]["body"] | network]
