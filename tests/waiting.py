@@ -1,4 +1,7 @@
-"""Wait for a condition in a test."""
+"""Wait for a condition in a test, or replace the clock."""
+
+import time
+from types import SimpleNamespace
 
 from provision.waiting import attempts
 
@@ -13,3 +16,10 @@ def eventually(read, what="the condition holds", *, accept=bool, timeout=280, in
         if accept(result := read()):
             return result
     raise AssertionError(f"timed out waiting until {what}; the last result was {result!r}")
+
+
+def replace_clock(monkeypatch, module, **functions):
+    """Replace functions of ``time`` for one module, so that other threads keep the real ones."""
+    clock = SimpleNamespace(**(vars(time) | functions))
+    monkeypatch.setattr(f"{module}.time", clock)
+    return clock

@@ -1,18 +1,18 @@
 """Repeat something until the time is up."""
 
-import time
-
 import pytest
 
 from provision.waiting import attempts
+from tests.waiting import replace_clock
 
 
 @pytest.fixture(autouse=True)
 def clock(monkeypatch):
     """Replace the clock with one that only ``time.sleep`` advances."""
     pauses = []
-    monkeypatch.setattr(time, "sleep", pauses.append)
-    monkeypatch.setattr(time, "monotonic", lambda: sum(pauses))
+    return replace_clock(
+        monkeypatch, "provision.waiting", sleep=pauses.append, monotonic=lambda: sum(pauses)
+    )
 
 
 def test_no_time_allows_one_attempt():
@@ -23,9 +23,9 @@ def test_the_last_attempt_begins_after_the_timeout():
     assert list(attempts(5, 2)) == [0, 2, 4, 6]
 
 
-def test_a_slow_attempt_is_followed_by_another():
+def test_a_slow_attempt_is_followed_by_another(clock):
     starts = []
     for elapsed in attempts(5, 1):
         starts.append(elapsed)
-        time.sleep(30)
+        clock.sleep(30)
     assert starts == [0, 31]

@@ -6,6 +6,7 @@ import pytest
 
 from provision.agent import raft_member
 from provision.agent.task import ModuleFailed
+from tests.waiting import replace_clock
 
 CURL = """#!/bin/sh
 [ -e ../../refused ] || { touch ../../refused; echo "bad certificate" >&2; exit 58; }
@@ -27,7 +28,7 @@ def test_the_request_is_repeated_with_a_plain_key(tmp_path, monkeypatch):
     (tmp_path / "curl").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.setattr(raft_member, "MEMORY", str(tmp_path / "run"))
-    monkeypatch.setattr(raft_member.time, "sleep", lambda seconds: None)
+    replace_clock(monkeypatch, "provision.agent.raft_member", sleep=lambda seconds: None)
     assert raft_member.join(str(tmp_path), "[::1]:2377").strip() == "grpc-status: 0"
     assert (tmp_path / "sent").read_bytes() == b"-BEGIN-\nkey\nca\nown\n\0\0\0\0\x0c\n\n[::1]:2377"
     assert "--resolve swarm-manager:2377:[::1] " in (tmp_path / "arguments").read_text()

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import socket
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 import pytest
 
 from provision.machines.ssh_greeting import ssh_problem
+from tests.waiting import replace_clock
 
 
 @contextmanager
@@ -47,7 +47,7 @@ def test_the_connection_is_retried() -> None:
 
 def test_retries_end_after_the_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     now = iter(range(0, 1000, 10))
-    monkeypatch.setattr(time, "monotonic", lambda: next(now))
+    replace_clock(monkeypatch, "provision.waiting", monotonic=lambda: next(now))
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
     assert ssh_problem("127.0.0.1", port, retry_for=25) == "Connection refused"

@@ -11,6 +11,7 @@ import pytest
 
 from provision.errors import Unreachable
 from provision.transport.logins import MAX_HANDSHAKES, MAX_LOGINS_PER_SERVER, Deadline
+from tests.waiting import replace_clock
 
 Turn = Callable[[Deadline], AbstractContextManager[object]]
 
@@ -71,7 +72,7 @@ def test_waiting_for_a_turn_does_not_count_toward_the_deadline(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     now = 100.0
-    monkeypatch.setattr(time, "monotonic", lambda: now)
+    replace_clock(monkeypatch, "provision.transport.logins", monotonic=lambda: now)
     deadline = Deadline(10)
     now = 104.0
     assert deadline.left == 6

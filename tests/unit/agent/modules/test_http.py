@@ -18,6 +18,7 @@ import pytest
 from provision.agent.http_sending import Passwords, Redirects
 from provision.agent.modules import get_url
 from provision.agent.task import ModuleTask
+from tests.waiting import replace_clock
 
 SUM = hashlib.sha256(b"payload").hexdigest()
 
@@ -220,7 +221,7 @@ def test_requests_and_downloads_report_their_progress(
 ) -> None:
     updates: list[str] = []
     clock = iter(range(100, 10_000, 2))  # the clock advances by two seconds per call
-    monkeypatch.setattr("provision.agent.http.time.monotonic", lambda: next(clock))
+    replace_clock(monkeypatch, "provision.agent.http", monotonic=lambda: next(clock))
     args = get_url.SPEC.validate(
         {"url": server.replace("//", "//me:secret@") + "/file.bin", "dest": str(tmp_path / "x")},
         on_node=True,
