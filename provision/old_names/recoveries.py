@@ -9,7 +9,7 @@ from pathlib import Path
 from provision.access.view import Node
 from provision.cluster.operation import Operation
 from provision.cluster.survey.model import Survey
-from provision.cluster.swarm import backup, recover, recovery_plan
+from provision.cluster.swarm import backup, recover, recovery_plan, recovery_steps
 from provision.cluster.swarm.restore import plan_restore
 from provision.cluster.swarm.restore_steps import CopyState
 from provision.cluster.swarm.state import Identity, Membership, read_membership
@@ -55,7 +55,7 @@ class Loss:
 def assess(operation: Operation, node: Node | None = None) -> Loss:
     remains = recover.observe(operation)
     steps = recovery_plan.recovery(remains, node.name if node else "")
-    leader = next(step.node for step in steps if isinstance(step, recover.LeadAlone))
+    leader = next(step.node for step in steps if isinstance(step, recovery_steps.LeadAlone))
     identities, reasons = recovery_plan.find_copies(remains.managers)
     copies = {m.node: Copy(m.node, identity, m.last_write) for m, identity in identities.items()}
     lost = [(operation.cluster.node(name), reason) for name, reason in reasons.items()]
@@ -69,7 +69,7 @@ def recover_swarm(operation: Operation, loss: Loss) -> Path:
 
 
 def leave(operation: Operation, node: Node, swarm: str) -> None:
-    recover.DiscardState(node, swarm, ()).run(operation)
+    recovery_steps.DiscardState(node, swarm, ()).run(operation)
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +89,7 @@ class Restoration:
 
 def prepare(operation: Operation, content: bytes, node: Node | None = None) -> Restoration:
     steps = plan_restore(operation, content, node)
-    pin = next(step for step in steps if isinstance(step, recover.PinToData))
+    pin = next(step for step in steps if isinstance(step, recovery_steps.PinToData))
     is_copied = not any(isinstance(step, CopyState) for step in steps)
     engine = read_membership(operation, pin.manager).engine
     return Restoration(backup.describe(content), pin.manager, engine, is_copied, pin.before)

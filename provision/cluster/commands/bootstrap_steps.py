@@ -21,7 +21,7 @@ from provision.cluster.images.registry import trust_everywhere
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.placement import returning
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm import aftercare, recover, restart
+from provision.cluster.swarm import aftercare, recovery_steps, restart
 from provision.runner.events import RunFinished
 
 
@@ -200,7 +200,7 @@ class ResumeServices(BootstrapStep):
         aftercare.mend_networks(context.operation)
         returning.welcome(context.operation)
         aftercare.revive_services(context.operation)
-        recover.forget(context.operation)
+        recovery_steps.forget(context.operation)
         volume_copy.conclude(context.operation)
 
 

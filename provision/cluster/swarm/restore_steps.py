@@ -21,7 +21,7 @@ from provision.cluster.survey.changes import Effect
 from provision.cluster.swarm import aftercare
 from provision.cluster.swarm.backup import About
 from provision.cluster.swarm.credentials import swarm_settings
-from provision.cluster.swarm.recover import forget, remove_members
+from provision.cluster.swarm.recovery_steps import forget, remove_members
 from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root
 from provision.errors import MachineError
 from provision.verify.checks import swarm

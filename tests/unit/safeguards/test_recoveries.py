@@ -11,7 +11,7 @@ from provision.cluster import journal
 from provision.cluster.credentials import consul_tls
 from provision.cluster.drills import run as drills
 from provision.cluster.drills.drill import Report
-from provision.cluster.swarm.recover import restart_interrupted
+from provision.cluster.swarm.recovery_steps import restart_interrupted
 from provision.errors import MachineError
 from provision.verify.checks import swarm
 from tests.unit.safeguards.lab import DB

@@ -10,7 +10,7 @@ import pytest
 
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order
-from provision.cluster.swarm import recover, recovery_plan, restore
+from provision.cluster.swarm import recover, recovery_plan, recovery_steps, restore
 from provision.cluster.swarm.restore_steps import CopyState
 from provision.cluster.swarm.state import ENCRYPTED_KEY_MARKER, Identity
 from provision.errors import MachineError, UsageError
@@ -59,7 +59,7 @@ def operation(monkeypatch, tmp_path):
 
         nodes = FakeNodes(responses)
         nodes.run = run
-        for module in ("recover", "state"):
+        for module in ("recover", "recovery_steps", "state"):
             monkeypatch.setattr(f"provision.cluster.swarm.{module}.read_identity", identity)
         monkeypatch.setattr(recover, "look_at_machines", lambda *_, **__: Survey())
         cluster = SimpleNamespace(store=SimpleNamespace(directory=tmp_path))
@@ -73,7 +73,7 @@ def only(kind, steps):
 
 
 def leading(steps):
-    (step,) = only(recover.LeadAlone, steps)
+    (step,) = only(recovery_steps.LeadAlone, steps)
     return step
 
 
@@ -90,7 +90,7 @@ def test_every_recovery_saves_and_keeps_the_newest_state_of_one_swarm(operation)
                 planned(operation(*disks))
             continue
         saving, lead, *rest = planned(operation(*disks))
-        assert isinstance(saving, recover.BeginRecovery) and saving.node == lead.node
+        assert isinstance(saving, recovery_steps.BeginRecovery) and saving.node == lead.node
         assert copies[lead.node].last_write == max(disk.last_write for disk in copies.values())
         deleted = {e.node for step in rest for e in step.effects() if e.name == "state"}
         assert deleted == {node.name for node in copies if node != lead.node}
@@ -99,7 +99,7 @@ def test_every_recovery_saves_and_keeps_the_newest_state_of_one_swarm(operation)
 def test_only_a_discarded_manager_of_the_same_swarm_is_reset():
     identity = Identity("ours", "id2", "swarm-manager", datetime.now(UTC))
     returned = recover.ReturnedManager(NODES[1], "n1", "ours", ["id1"], identity)
-    assert recovery_plan.reset(returned) == [recover.DiscardState(NODES[1], "ours", [])]
+    assert recovery_plan.reset(returned) == [recovery_steps.DiscardState(NODES[1], "ours", [])]
     for message, change in {
         "no manager except n2": {"connected": ""},
         "not in a swarm": {"identity": None},
@@ -140,7 +140,7 @@ def test_recover_refuses(operation, states, has_leader, message):
 
 def test_a_manager_of_another_swarm_is_not_made_to_leave(operation):
     with pytest.raises(UsageError, match="nothing was changed"):
-        recover.DiscardState(NODES[0], "ours", []).run(operation(Disk(swarm="other")))
+        recovery_steps.DiscardState(NODES[0], "ours", []).run(operation(Disk(swarm="other")))
 
 
 @pytest.fixture
