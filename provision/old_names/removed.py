@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from provision.access.homes import constraints, data_of, replicas
+from provision.access.view import ClusterView, Node
 from provision.agent.engine_api import Engine
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
-from provision.cluster.nodes.former_servers import Departure
+from provision.cluster.nodes.former_servers import Departure, commands_to_leave, leaving_parts
 from provision.cluster.ownership import require_owner
 from provision.cluster.survey import owner
 from provision.cluster.survey.answers import meets
@@ -43,6 +44,19 @@ def add_named(
         index = named[entry.name].index if entry.name in named else last + 1
         named[entry.name] = dataclasses.replace(entry, index=index)
     return tuple(named.values())
+
+
+def leaving_commands(
+    view: ClusterView,
+    servers: Collection[str],
+    data_directory: Callable[[Node], str],
+    *,
+    leaving: Mapping[str, Collection[str]] | None = None,
+) -> dict[str, list[str]]:
+    """Return the commands with which each server leaves the swarm and Consul."""
+    parts = leaving_parts(view, servers, leaving or dict.fromkeys(owner.PARTS, servers))
+    nodes = [node for node in view.nodes if node.name in parts]
+    return {n.name: list(commands_to_leave(parts[n.name], data_directory(n))) for n in nodes}
 
 
 def release_servers(cluster: Cluster, servers: Collection[str]) -> set[str]:

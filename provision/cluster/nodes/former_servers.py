@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import partial
 
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
@@ -23,8 +22,7 @@ from provision.machines.driver import ENGINE_PORT, Progress
 from provision.transport.session import Sessions
 from provision.verify.checks import consul_api
 
-_LEAVE_SWARM = "docker swarm leave --force"
-_STOP_CONSUL = "systemctl disable --now --quiet consul"
+_LOSSES = {"swarm": "the swarm with its services, secrets and configs", "consul": "Consul's data"}
 _LEFTOVERS = {
     "swarm": ("its part of the swarm", "systemctl stop docker.socket docker"),
     "consul": ("Consul", "systemctl disable --now consul"),
@@ -37,15 +35,17 @@ class Departure:
 
     Parameters:
         servers: the names of all servers.
-        commands: the commands with which each server leaves the swarm and Consul. Only servers
-            that answer and have the cluster's mark are listed; the others stay as they are.
+        leaving: which of ``swarm`` and ``consul`` each server leaves. Only servers that answer
+            and have the cluster's mark are listed; the others stay as they are.
         formed: the servers on which the cluster alone has formed ``swarm`` and ``consul``.
+        consul_data: the data directories of those that leave Consul, quoted for a shell.
     """
 
     survey: Survey
     servers: Sequence[str]
-    commands: Mapping[str, Sequence[str]]
+    leaving: Mapping[str, Sequence[str]]
     formed: Mapping[str, Collection[str]] = field(default_factory=dict)
+    consul_data: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod
     def plan(
@@ -58,40 +58,34 @@ class Departure:
             if owner.is_own(cluster, node) and (mark := owner.mark_of(node))
         }
         marked = [name for name in sorted(servers) if name in marks]
-        leaving: dict[str, list[str]] = {}
+        formed: dict[str, list[str]] = {}
         for part in owner.PARTS:
             is_found = any(mark.parts.get(part) == owner.FOUND for mark in marks.values())
             is_found |= part == "consul" and any(
                 node.consul.get("adopted") for node in survey.nodes.values()
             )
             own = [name for name in marked if marks[name].parts.get(part) == owner.OWN]
-            leaving[part] = [] if is_found else own
-        view = cluster.view(sessions)
-        commands = leaving_commands(view, marked, partial(data_directory, cluster), leaving=leaving)
-        return cls(survey, sorted(servers), commands, leaving)
+            formed[part] = [] if is_found else own
+        leaving = leaving_parts(cluster.view(sessions), marked, formed)
+        agents = [node for node in cluster.nodes if "consul" in leaving.get(node.name, ())]
+        consul_data = {node.name: data_directory(cluster, node) for node in agents}
+        return cls(survey, sorted(servers), leaving, formed, consul_data)
 
     @property
     def losses(self) -> list[str]:
         """Return what is deleted on the servers, as phrases."""
-        return [
-            text
-            for text, command in (
-                ("the swarm with its services, secrets and configs", _LEAVE_SWARM),
-                ("Consul's data", _STOP_CONSUL),
-            )
-            if self._running(command)
-        ]
+        return [text for part, text in _LOSSES.items() if self._leavers(part)]
 
     def effects(self) -> Iterator[Effect]:
         """Yield what is deleted and what stays."""
         nodes = [self.survey.nodes[name] for name in self.servers if name in self.survey.nodes]
         reason = "this cluster did not form it alone, or cannot tell"
-        if names := self._running(_LEAVE_SWARM):
+        if names := self._leavers("swarm"):
             yield Effect("delete", "the", "swarm", names, "with its services, secrets and configs")
             yield from (Effect("delete", "service", entry.name) for entry in self.survey.services)
         if names := ", ".join(node.name for node in nodes if self._stays_in_swarm(node)):
             yield Effect("keep", "the", "swarm", names, reason)
-        if names := self._running(_STOP_CONSUL):
+        if names := self._leavers("consul"):
             yield Effect("delete", "Consul's", "data", names, "all keys, services and tokens")
         if names := ", ".join(node.name for node in nodes if self._keeps_consul(node)):
             yield Effect("keep", "Consul's", "data", names, reason)
@@ -116,16 +110,18 @@ class Departure:
         view = cluster.view(sessions)
 
         def leave(node: Node) -> Iterator[Finding]:
-            script = " && ".join(self.commands[node.name])
+            parts, folder = self.leaving[node.name], self.consul_data.get(node.name, "")
+            # One request, because a second run would leave the data of a stopped Consul alone.
+            script = " && ".join(commands_to_leave(parts, folder))
             view.output(node, "sh", "-c", script, action="leave the cluster")
             return iter(())
 
         failed: dict[str, str] = {}
         # Workers leave first: after an interruption, only a manager can tell whose swarm it is.
         for role in ("worker", "manager"):
-            nodes = [n for n in view.nodes if n.swarm == role and self.commands.get(n.name)]
+            nodes = [n for n in view.nodes if n.swarm == role and self.leaving.get(n.name)]
             failed |= {finding.node: finding.reason for finding in view.for_each(nodes, leave)}
-        names = [name for name in self.commands if name not in failed]
+        names = [name for name in self.leaving if name not in failed]
         self._restore_docker(cluster, sessions, names, progress)
         port_restriction.remove(cluster, sessions, names, progress)
         if names:
@@ -140,7 +136,7 @@ class Departure:
         for name in names:
             self._warn_of_lost_keys(self.survey.nodes[name], progress)
         stuck = {name for name in names if self._warn_of_leftovers(name, progress)}
-        return {name for name in names if self.commands[name] and name not in stuck}
+        return {name for name in names if self.leaving[name] and name not in stuck}
 
     def _warn_of_leftovers(self, name: str, progress: Progress) -> bool:
         """Say which parts that the cluster formed stay on a server, and return whether any do."""
@@ -194,58 +190,52 @@ class Departure:
                 "/etc/consul.d/consul.hcl on the Consul servers",
             )
 
-    def _running(self, command: str) -> str:
-        """Return the names of the servers that run a command."""
-        return ", ".join(name for name, commands in self.commands.items() if command in commands)
+    def _leavers(self, part: str) -> str:
+        """Return the names of the servers that leave the swarm or Consul."""
+        return ", ".join(name for name, parts in self.leaving.items() if part in parts)
 
     def _stays_in_swarm(self, node: NodeSurvey) -> bool:
         is_member = node.is_in_swarm or bool(node.owner.get("swarm"))
-        return is_member and _LEAVE_SWARM not in self.commands.get(node.name, ())
+        return is_member and "swarm" not in self.leaving.get(node.name, ())
 
     def _keeps_consul(self, node: NodeSurvey) -> bool:
         has_consul = node.owner.get("consul") or node.consul.get("origin", "none") != "none"
-        return bool(has_consul) and _STOP_CONSUL not in self.commands.get(node.name, ())
+        return bool(has_consul) and "consul" not in self.leaving.get(node.name, ())
 
     def _is_idle(self, node: NodeSurvey) -> bool:
         is_used = any(entry.is_running and not entry.service for entry in node.containers)
         return node.engine == "running" and not is_used and not self._stays_in_swarm(node)
 
 
-def leaving_commands(
-    view: ClusterView,
-    servers: Collection[str],
-    data_directory: Callable[[Node], str],
-    *,
-    leaving: Mapping[str, Collection[str]] | None = None,
+def commands_to_leave(parts: Collection[str], consul_data: str) -> Iterator[str]:
+    """Yield the shell commands with which a server leaves the swarm, Consul, or both."""
+    if "swarm" in parts:
+        yield "docker swarm leave --force"
+    if "consul" in parts:
+        assert consul_data  # Without a path, find would empty the working directory.
+        yield "systemctl disable --now --quiet consul"
+        yield f"find {consul_data} -mindepth 1 -delete"
+        yield "{ systemctl reset-failed --quiet consul || true; }"  # Consul exits with 1
+
+
+def leaving_parts(
+    view: ClusterView, servers: Collection[str], formed: Mapping[str, Collection[str]]
 ) -> dict[str, list[str]]:
-    """Return the commands with which each server leaves the swarm and Consul.
-
-    Nobody leaves a swarm or Consul that also has nodes outside of this cluster.
-
-    Parameters:
-        leaving: the servers that may leave, for ``swarm`` and for ``consul``. The default is all.
-    """
+    """Return ``Departure.leaving``. Nobody leaves a part that has nodes outside of this cluster."""
     nodes = [node for node in view.nodes if node.name in servers]
     names = {node.name for node in view.nodes}
-    commands: dict[str, list[str]] = {node.name: [] for node in nodes}
-    in_swarm, in_consul = (
-        [node for node in nodes if leaving is None or node.name in leaving[part]]
-        for part in owner.PARTS
-    )
+    parts: dict[str, list[str]] = {node.name: [] for node in nodes}
+    in_swarm, in_consul = ([n for n in nodes if n.name in formed[part]] for part in owner.PARTS)
 
     def leave_swarm(node: Node) -> Iterator[Finding]:
         if swarm_of(view, node).get("NodeID") in members_by_id:
-            commands[node.name].append(_LEAVE_SWARM)
+            parts[node.name].append("swarm")
         return iter(())
 
     def leave_consul(node: Node) -> Iterator[Finding]:
         agents = consul_api.json(view, node, "/v1/agent/members", action="list Consul's members")
         if {agent["Name"] for agent in agents} <= names:
-            commands[node.name] += [
-                _STOP_CONSUL,
-                f"find {data_directory(node)} -mindepth 1 -delete",
-                "{ systemctl reset-failed --quiet consul || true; }",  # Consul exits with 1
-            ]
+            parts[node.name].append("consul")
         return iter(())
 
     if in_swarm:
@@ -256,4 +246,4 @@ def leaving_commands(
             if set(members_by_id.values()) <= names:
                 view.for_each(in_swarm, leave_swarm)
     view.for_each([node for node in in_consul if node.consul], leave_consul)
-    return commands
+    return parts

@@ -118,7 +118,7 @@ def test_down_keeps_what_the_cluster_has_not_formed(
     survey = survey_of(new_mark(cluster, "web", parts), swarm=True, consul=True)
     with SessionPool() as sessions:
         departure = Departure.plan(cluster, sessions, survey, ["web"])
-    assert departure.commands == {"web": []}
+    assert departure.leaving == {"web": []}
     effects = [(effect.verb, effect.name) for effect in departure.effects()]
     assert effects == [("keep", "swarm"), ("keep", "data")]
 
