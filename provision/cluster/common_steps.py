@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
@@ -10,6 +10,7 @@ from provision.cluster.act.steps import Action
 from provision.cluster.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.survey.changes import Effect
 from provision.errors import MachineError
+from provision.verify.checks.base import Check
 
 _OPERATIONS = {"cluster": Operation, "consul": ConsulOperation, "swarm": SwarmOperation}
 
@@ -49,14 +50,21 @@ class RunPlaybook(Action[Operation]):
 
 @dataclass(frozen=True, slots=True)
 class AwaitHealthy(Action[Operation]):
-    """Wait until the checks of the whole cluster or of one part pass."""
+    """Wait until the checks of the whole cluster or of one part pass; see ``Operation.settle``."""
 
     part: Literal["cluster", "consul", "swarm"] = "cluster"
+    checks: Sequence[Check] | None = None
+    ignored: Collection[str] = ()
 
     disturbs = False
 
     def describe(self) -> str:
-        return f"wait until {_OPERATIONS[self.part].subject} is healthy"
+        goal = ", and ".join(check.description for check in self.checks or ())
+        return f"wait until {goal or f'{_OPERATIONS[self.part].subject} is healthy'}"
 
     def run(self, operation: Operation, /) -> None:
-        _OPERATIONS[self.part](operation.cluster, operation.sessions, operation.progress).settle()
+        part = _OPERATIONS[self.part](operation.cluster, operation.sessions, operation.progress)
+        for check in part.checks() if self.checks is None else self.checks:
+            if self.checks:
+                operation.progress(f"waiting: {check.description}")
+            part.settle([check], self.ignored)

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
@@ -167,17 +167,20 @@ class Operation:
                 )
 
     @deprecation.keywords(probes="checks")
-    def settle(self, checks: Sequence[Check] | None = None) -> None:
-        """Wait until checks pass. The default is all checks of the subject.
+    def settle(self, checks: Sequence[Check] | None = None, ignored: Collection[str] = ()) -> None:
+        """Wait until some or all checks pass, except for ``ignored`` nodes and services.
 
         Raises:
             MachineError: a check still fails.
         """
+        nodes = [node for node in self.view.nodes if node.name not in ignored]
+        view = replace(self.view, nodes=nodes, is_lasting=lambda _, name: name in ignored)
         for check in self.checks() if checks is None else checks:
-            if findings := check.settle(self.view, SETTLE_TIMEOUT, tolerant=True):
-                lines = "".join(f"\n  {finding}" for finding in findings)
+            findings = check.settle(view, SETTLE_TIMEOUT, tolerant=True)
+            if lines := "".join(f"\n  {f}" for f in findings if f.node not in ignored):
                 raise MachineError(
-                    f"{self.subject} is still unhealthy after {SETTLE_TIMEOUT:g} s:{lines}"
+                    f"{self.subject} is still unhealthy after {SETTLE_TIMEOUT:g} s:{lines}",
+                    hint="run `provision status` for details",
                 )
 
     def run(self, node: Node, script: str, *, stdin: str = "") -> str:

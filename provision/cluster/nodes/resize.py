@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 
 from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
+from provision.cluster.common_steps import AwaitHealthy
 from provision.cluster.credentials import docker_tls
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.operation import PRECHECK_TIMEOUT, Operation
@@ -21,7 +22,7 @@ from provision.cluster.swarm import rolling
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.placement import look_at
 from provision.cluster.swarm.restart import resume
-from provision.cluster.swarm.restart_steps import AwaitChecks, Maintain
+from provision.cluster.swarm.restart_steps import Maintain
 from provision.errors import UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.docker.limits import require_memory
@@ -151,7 +152,7 @@ def apply_with_restarts(
         resume(operation, resized)
     if not names:
         return
-    recovery = AwaitChecks(_passing_checks(operation, new), ignored=new)
+    recovery = AwaitHealthy(checks=_passing_checks(operation, new), ignored=new)
     survey = look_at(operation, cluster.endpoints.keys() - new)
     steps = [Maintain(name, [Resize(name)], wait=wait) for name in names]
     for step in rolling.plan(rolling.Snapshot(survey, unfinished - resized), steps, [recovery]):

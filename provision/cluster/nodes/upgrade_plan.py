@@ -11,7 +11,7 @@ from provision.cluster.nodes.upgrade_steps import InstallUpdates, Reboot, RunOwn
 from provision.cluster.operation import Operation
 from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm import rolling
-from provision.cluster.swarm.restart_steps import AwaitChecks, Maintain
+from provision.cluster.swarm.restart_steps import Maintain
 from provision.cluster.swarm.upgrade import PackageChange
 from provision.errors import UsageError
 from provision.verify.checks.services import replicas
@@ -65,5 +65,5 @@ def plan(
         steps.append(Maintain(name, [work, Reboot(name, system.reboot)], retry="the same command"))
     effects = of_restart(snapshot.survey, [step.node for step in steps])
     stopped = {f"service {effect.name}" for effect in effects if effect.verb == "stop"}
-    waits = [AwaitHealthy(), AwaitChecks([replicas], ignored={*failing, *stopped})]
+    waits = [AwaitHealthy(), AwaitHealthy(checks=[replicas], ignored={*failing, *stopped})]
     return rolling.plan(snapshot, steps, waits)

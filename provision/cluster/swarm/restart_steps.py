@@ -5,21 +5,20 @@ Their field ``expected`` takes the result of ``effects_of``.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
 from provision.access.view import Node
 from provision.cluster.act.steps import Action
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation, convert_no_answer
+from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import of_temporary_containers
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm import restart
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, look_at
-from provision.errors import MachineError, ProvisionError
-from provision.verify.checks.base import Check
+from provision.errors import ProvisionError
 
 
 def effects_of(survey: Survey, name: str) -> list[Effect]:
@@ -88,29 +87,6 @@ class Maintain(Action[Operation]):
                 step.run(operation)
         for step in self.afterward:
             step.run(operation)
-
-
-@dataclass(frozen=True, slots=True)
-class AwaitChecks(Action[Operation]):
-    """Wait until checks pass again, except for the ``ignored`` nodes and subjects of findings."""
-
-    checks: Sequence[Check]
-    ignored: Collection[str] = ()
-
-    def describe(self) -> str:
-        return f"wait until {', and '.join(check.description for check in self.checks)}"
-
-    def run(self, operation: Operation, /) -> None:
-        nodes = [node for node in operation.view.nodes if node.name not in self.ignored]
-        view = replace(operation.view, nodes=nodes, is_lasting=lambda _, name: name in self.ignored)
-        for check in self.checks:
-            operation.progress(f"waiting: {check.description}")
-            findings = check.settle(view, SETTLE_TIMEOUT, tolerant=True)
-            if lines := "".join(f"\n  {f}" for f in findings if f.node not in self.ignored):
-                raise MachineError(
-                    f"the cluster has not recovered {SETTLE_TIMEOUT:g} s after the restart:{lines}",
-                    hint="run `provision status` for details, and try again once it passes",
-                )
 
 
 @dataclass(frozen=True, slots=True)

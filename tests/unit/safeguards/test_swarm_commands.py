@@ -86,7 +86,7 @@ def test_machines_restart_for_a_new_size_until_a_further_check_fails(lab):
 
     with (
         Operation.open(lab.store.root, "lab", progress=progress) as operation,
-        pytest.raises(MachineError, match="has not recovered"),
+        pytest.raises(MachineError, match="still unhealthy"),
     ):
         resize.apply_with_restarts(operation, list(lab.machines), new=[], wait=20)
     assert [line[:10] for line in lines if "shutting down" in line] == ["lab-node-2", "lab-node-3"]
