@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Callable
-from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
@@ -22,7 +21,6 @@ from provision.cli.operation import (
 )
 from provision.cli.output import progress, steps
 from provision.cluster.act.steps import Step
-from provision.cluster.survey.changes import Effect
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -207,32 +205,17 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     come from the environment. With the PEM files TRAEFIK_CERTIFICATE and TRAEFIK_KEY, Traefik also
     serves HTTPS on port 443.
     """
-    from provision.stacks import commands, examples, project
+    from provision.stacks import examples
     from provision.stacks.request import DeployOptions
 
-    selected = examples.EXAMPLES[example]
-
-    def run(cluster: Cluster) -> Cluster:
-        definition = project.read_stack(
-            example, examples.compose_files(selected), examples.variables(cluster)
-        )
-        options = DeployOptions(detach=detach, timeout=timeout)
-        commands.deploy(cluster, definition, options, partial(progress, ""))
-        return cluster
+    options = DeployOptions(detach=detach, timeout=timeout)
 
     def plan(cluster: Cluster) -> list[Step]:
-        examples.require(cluster, selected)
-        return [
-            Step(
-                "load its image on the nodes",
-                partial(examples.load_image, cluster, selected, progress),
-            ),
-            Step(f"deploy stack {example}", partial(run, cluster)),
-        ]
+        return [step.bound(cluster) for step in examples.plan(cluster, example, options, progress)]
 
-    cluster = change_services(ctx, plan)
-    click.echo(f"{example}: {selected.summary}")
-    _show_example_commands(cluster, example)
+    change_services(ctx, plan)
+    click.echo(f"{example}: {examples.EXAMPLES[example].summary}")
+    _show_example_commands(open_cluster(ctx), example)
 
 
 def _show_example_commands(cluster: Cluster, name: str) -> None:
@@ -274,28 +257,13 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
 
     Their services, networks, secrets, configs and releases are removed. Volumes are kept.
     """
-    from provision.stacks.commands import remove_stack
+    from provision.stacks.commands import RemoveStack
 
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
 
-    def run(name: str, cluster: Cluster) -> None:
-        if not remove_stack(
-            cluster, name, lambda line: click.echo("dry run: " * check + line), check=check
-        ):
-            click.echo(f"stack {name} does not exist")
-
     def plan(cluster: Cluster) -> list[Step]:
         question = f"Remove {', '.join(stacks)}?"
-        return [
-            Step(
-                f"remove stack {name}",
-                partial(run, name, cluster),
-                [Effect("delete", "stack", name)],
-                question=question,
-                dry_run=partial(run, name, cluster),
-            )
-            for name in stacks
-        ]
+        return [RemoveStack(name, click.echo).bound(cluster, question) for name in stacks]
 
     change_services(ctx, plan, check=check, consent=consent(yes=yes))

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
 from provision.agent.docker.registries import login_header, registry_of
 from provision.agent.docker.stack import stack_result
+from provision.cluster.act.steps import CheckableAction
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.source import ImageSource
+from provision.cluster.survey.changes import Effect
 from provision.compose.stack import Stack
 from provision.errors import ProvisionError
 from provision.stacks.executor import execute
@@ -103,6 +105,24 @@ def remove_stack(cluster: Cluster, name: str, progress: Progress, *, check: bool
         partial(removal.plan_removal, request=request),
     )
     return bool(execute(cluster, name, look, planner, request.options, progress).actions)
+
+
+@dataclass(frozen=True, slots=True)
+class RemoveStack(CheckableAction[Cluster]):
+    name: str
+    progress: Progress
+
+    def describe(self) -> str:
+        return f"remove stack {self.name}"
+
+    def effects(self) -> list[Effect]:
+        return [Effect("delete", "stack", self.name)]
+
+    def run(self, cluster: Cluster, /, *, check: bool = False) -> None:
+        if not remove_stack(
+            cluster, self.name, lambda line: self.progress("dry run: " * check + line), check=check
+        ):
+            self.progress(f"stack {self.name} does not exist")
 
 
 def prune(cluster: Cluster, name: str, keep: int, progress: Progress, *, check: bool) -> int:

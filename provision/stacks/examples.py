@@ -6,18 +6,23 @@ import os
 import secrets
 import tempfile
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from provision.cluster.act.steps import Action, CheckableAction
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections.engines import manager_of
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package, add_wheel
 from provision.cluster.images.push import LineProgress, nodes_without, push
 from provision.cluster.images.source import archive_source
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import FILE
+from provision.compose.stack import Stack
 from provision.errors import UsageError
 from provision.resources import resource
+from provision.stacks import commands, project
+from provision.stacks.request import DeployOptions
 
 APPLETS = ("cat", "hostname", "httpd", "kill", "printf", "rm", "sh", "sleep", "wget")
 _TLS_FILES = ("TRAEFIK_CERTIFICATE", "TRAEFIK_KEY")
@@ -80,6 +85,56 @@ EXAMPLES: Mapping[str, Example] = {
 }
 
 
+@dataclass(frozen=True, slots=True)
+class LoadImage(Action[Cluster]):
+    example: Example
+    progress: LineProgress
+
+    def describe(self) -> str:
+        return f"build {self.example.image}, and load it on the nodes"
+
+    def run(self, cluster: Cluster, /) -> None:
+        load_image(cluster, self.example, self.progress)
+
+
+@dataclass(frozen=True, slots=True)
+class Deploy(CheckableAction[Cluster]):
+    """Deploy an example. The plan of the deployment has the effects on its services."""
+
+    name: str
+    options: DeployOptions
+    progress: LineProgress
+
+    def describe(self) -> str:
+        return f"deploy stack {self.name}"
+
+    def run(self, cluster: Cluster, /, *, check: bool = False) -> None:
+        image = EXAMPLES[self.name].image
+        commands.deploy(
+            cluster,
+            _stack(cluster, self.name, check=check),
+            replace(self.options, check=check),
+            lambda line: self.progress("", "dry run: " * check + line),
+            built={image: None} if check and nodes_without(cluster, image) else {},
+        )
+
+
+def plan(
+    cluster: Cluster, name: str, options: DeployOptions, progress: LineProgress
+) -> list[Action[Cluster]]:
+    """Plan a deployment. Invalid variables and a missing swarm are refused before the build."""
+    example, deploy = EXAMPLES[name], Deploy(name, options, progress)
+    require(cluster, example)
+    _stack(cluster, name, check=True)
+    manager_of(cluster)
+    is_missing = nodes_without(cluster, example.image)
+    return [LoadImage(example, progress), deploy] if is_missing else [deploy]
+
+
+def _stack(cluster: Cluster, name: str, *, check: bool) -> Stack:
+    return project.read_stack(name, compose_files(EXAMPLES[name]), variables(cluster, check=check))
+
+
 def require(cluster: Cluster, example: Example) -> None:
     """Check the prerequisites of an example.
 
@@ -128,12 +183,15 @@ def compose_files(example: Example, environment: Mapping[str, str] = os.environ)
     return [str(example.path), *[str(example.path.with_name("traefik-https.yml"))] * has_https]
 
 
-def variables(cluster: Cluster, environment: Mapping[str, str] = os.environ) -> dict[str, str]:
+def variables(
+    cluster: Cluster, environment: Mapping[str, str] = os.environ, *, check: bool = False
+) -> dict[str, str]:
     """Return the environment plus a variable with the password that the example ``web`` needs."""
-    path = password_file(cluster)
-    if not path.exists():
-        cluster.store.write_file(path, secrets.token_urlsafe(12) + "\n")
-    password = path.read_text(encoding="ascii").strip()
+    path, password = password_file(cluster), secrets.token_urlsafe(12)
+    if path.exists():
+        password = path.read_text(encoding="ascii").strip()
+    elif not check:
+        cluster.store.write_file(path, password + "\n")
     files = {n: str(Path(environment[n]).absolute()) for n in _TLS_FILES if environment.get(n)}
     return {"WEB_ACCOUNTS": f"/private:admin:{password}\n", **environment, **files}
 

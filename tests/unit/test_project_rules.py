@@ -188,3 +188,13 @@ def test_pages_describe_the_product_and_not_the_work_on_it() -> None:
         for phrase in DIARY.findall(" ".join(page.read_text(encoding="utf-8").split()))
     ]
     assert phrases == []
+
+
+def test_only_actions_build_the_steps_of_the_executor() -> None:
+    """A step made from a closure has only the safeguards that its author remembers."""
+    builders = set()
+    for file in (ROOT / "provision").rglob("*.py"):
+        text = file.read_text(encoding="utf-8")
+        if "provision.cluster.act" in text and re.search(r"(?<!class )\bStep\(", text):
+            builders.add(file.parent if file.parent.name == "old_names" else file)
+    assert builders == {ROOT / "provision" / "old_names"}

@@ -5,7 +5,6 @@ from __future__ import annotations
 import shlex
 import tempfile
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 
 import click
@@ -57,34 +56,24 @@ def push(
     `docker save` or `provision image pack`. Nodes that already have the image are skipped.
     """
     from provision.cluster.cluster import Cluster
-    from provision.cluster.images import registry
-    from provision.cluster.images.push import nodes_of
-    from provision.cluster.images.push import push as push_to_nodes
-    from provision.cluster.images.source import ImageSource, image_sources
+    from provision.cluster.images.push import Pushed, nodes_of
+    from provision.cluster.images.registry import registry_of
+    from provision.cluster.images.source import image_sources
+    from provision.cluster.images.steps import PushImages
 
-    if to_registry and (check or force or pattern != "all"):
-        raise UsageError("--registry cannot be used with --nodes, --check, or --force")
+    if to_registry and (force or pattern != "all"):
+        raise UsageError("--registry cannot be used with --nodes or --force")
     exit_code = 0
 
     def plan(cluster: Cluster) -> list[Step]:
-        nodes = nodes_of(cluster, pattern)
+        target = registry_of(cluster) if to_registry else nodes_of(cluster, pattern)
         return [
-            Step(
-                f"push {', '.join(source.images)}",
-                partial(send, cluster, nodes, source),
-                dry_run=partial(send, cluster, nodes, source),
-            )
+            PushImages(source, target, force, progress, report).bound(cluster)
             for source in image_sources(cluster, images)
         ]
 
-    def send(cluster: Cluster, nodes: list[str], source: ImageSource) -> None:
+    def report(results: list[Pushed]) -> None:
         nonlocal exit_code
-        for name in source.images:
-            progress("", f"{name} from {source.location}")
-        if to_registry:
-            results = registry.publish(cluster, registry.registry_of(cluster), source, progress)
-        else:
-            results = push_to_nodes(cluster, source, nodes, progress, check=check, force=force)
         for result in results:
             if result.error is not None:
                 exit_code = max(exit_code, result.error.exit_code)

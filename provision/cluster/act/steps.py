@@ -106,6 +106,18 @@ class Action(ABC, Generic[Context]):
         )
 
 
+class CheckableAction(Action[Context]):
+    """A step that finds out itself what it changes, and reports that in a dry run."""
+
+    @abstractmethod
+    def run(self, context: Context, /, *, check: bool = False) -> Any:
+        """Do it, or change nothing with ``check``."""
+
+    def bound(self, context: Context, question: str = "", *, terminal_only: bool = False) -> Step:
+        step = super().bound(context, question, terminal_only=terminal_only)
+        return replace(step, dry_run=partial(self.run, context, check=True))
+
+
 def describe(steps: Sequence[Step], show: Callable[[str], None]) -> Any:
     """Do a dry run, and return the result of the last step that has its own."""
     result = None

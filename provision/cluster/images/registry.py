@@ -178,7 +178,12 @@ def trust_everywhere(operation: Operation) -> None:
 
 
 def publish(
-    cluster: Cluster, registry: Registry, source: ImageSource, progress: LineProgress
+    cluster: Cluster,
+    registry: Registry,
+    source: ImageSource,
+    progress: LineProgress,
+    *,
+    check: bool = False,
 ) -> list[Pushed]:
     """Push images to the registry through the Engine of its node, and return that node's result.
 
@@ -186,18 +191,24 @@ def publish(
         TaskFailed: the registry or the Engine refused the images.
     """
     local = all(registry.name(name) != name for name in source.images)
-    results = push(cluster, source, [registry.node], progress, local=local)
+    results = push(cluster, source, [registry.node], progress, check=check, local=local)
     if any(result.error for result in results):
         return results
     engine = engine_of(cluster, registry.node).waiting()
-    for name in source.images:
+    for name, content in source.images.items():
         target = registry.name(full_name(name))
         repository, tag = split_name(target)
         with engine_errors(registry.node):
-            images.tag(engine, name, repository, tag)
             before = _digest(engine, target)
-            is_new = images.push(engine, target) or not before or before != _digest(engine, target)
-        progress(registry.node, f"{target}: {'pushed' if is_new else 'already in the registry'}")
+            if check:
+                pushed = (images.find_same(engine, name, content) or {}).get("RepoDigests") or ()
+                is_new = not before or f"{repository}@{before.partition('@')[2]}" not in pushed
+            else:
+                images.tag(engine, name, repository, tag)
+                has_sent = images.push(engine, target)
+                is_new = has_sent or not before or before != _digest(engine, target)
+        outcome = "would be " * check + "pushed" if is_new else "already in the registry"
+        progress(registry.node, f"{target}: {outcome}")
     return results
 
 

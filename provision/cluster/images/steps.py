@@ -1,9 +1,13 @@
-"""The step that gives new members of the swarm the images of its services."""
+"""The steps that copy images to nodes. They stop no task, and delete no image."""
 
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from provision.cluster.act.steps import Action
+from provision.cluster.act.steps import Action, CheckableAction
+from provision.cluster.cluster import Cluster
 from provision.cluster.images import push
+from provision.cluster.images.registry import Registry, publish
+from provision.cluster.images.source import ImageSource
 from provision.cluster.operation import Operation
 
 
@@ -16,3 +20,26 @@ class CopyImages(Action[Operation]):
         push.copy_to_new_nodes(
             operation.cluster, lambda *parts: operation.progress(": ".join(filter(None, parts)))
         )
+
+
+@dataclass(frozen=True, slots=True)
+class PushImages(CheckableAction[Cluster]):
+    """Send images to a registry or to nodes. ``report`` gets the results, including failures."""
+
+    source: ImageSource
+    target: Registry | Sequence[str]
+    force: bool
+    progress: push.LineProgress
+    report: Callable[[list[push.Pushed]], None]
+
+    def describe(self) -> str:
+        return f"push {', '.join(self.source.images)}"
+
+    def run(self, cluster: Cluster, /, *, check: bool = False) -> None:
+        source, target, progress = self.source, self.target, self.progress
+        for name in source.images:
+            progress("", f"{name} from {source.location}")
+        if isinstance(target, Registry):
+            self.report(publish(cluster, target, source, progress, check=check))
+        else:
+            self.report(push.push(cluster, source, target, progress, check=check, force=self.force))
