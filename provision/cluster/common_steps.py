@@ -8,7 +8,6 @@ from typing import Any, Literal
 
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import ConsulOperation, Operation, SwarmOperation
-from provision.cluster.survey.changes import Effect
 from provision.errors import MachineError
 from provision.verify.checks.base import Check
 
@@ -22,7 +21,6 @@ class RunPlaybook(Action[Operation]):
     Parameters:
         purpose: the line in the plan, such as "give the agents their new tokens".
         limit: names of nodes; empty for all.
-        expected: what the playbook stops, restarts or replaces.
         hint: an additional hint for failures.
     """
 
@@ -30,15 +28,11 @@ class RunPlaybook(Action[Operation]):
     purpose: str = ""
     variables: Mapping[str, Any] = field(default_factory=dict, repr=False)
     limit: Sequence[str] = ()
-    expected: Sequence[Effect] = ()
     hint: str = ""
 
     def describe(self) -> str:
         nodes = ", ".join(self.limit) or "all nodes"
         return self.purpose or f"run the playbook {self.playbook} on {nodes}"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, operation: Operation, /) -> None:
         try:

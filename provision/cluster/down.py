@@ -83,7 +83,7 @@ def down(
         if forget:
             _refuse_orphans(cluster, created)
             question = f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are."
-            forgetting = ForgetCluster(store.directory, [*_unlock_key(store), end])
+            forgetting = ForgetCluster(store.directory, expected=[*_unlock_key(store), end])
             return [forgetting.bound(execution, question)]
         servers = [machine.name for machine in machines if machine.driver == "static"]
         _read_inventories(cluster, progress)
@@ -101,7 +101,7 @@ def down(
         question = _question(name, created, departure)
         # After the first step, there may be no swarm whose lock a step with effects could renew.
         return [
-            Dissolve(name, departure, [*losses, end]).bound(execution, question),
+            Dissolve(name, departure, expected=[*losses, end]).bound(execution, question),
             *execution.bind(
                 [Destroy(names, servers, absent=absent), RemoveCluster(names + absent)]
             ),
@@ -121,15 +121,11 @@ class Dissolve(Action[Execution]):
 
     name: str
     departure: Departure
-    expected: Sequence[Effect]
 
     reach = Reach.OWNERSHIP
 
     def describe(self) -> str:
         return f"remove cluster {self.name}"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, execution: Execution, /) -> None:
         left = self.departure.carry_out(execution.cluster, execution.sessions, execution.progress)
@@ -144,15 +140,11 @@ class ForgetCluster(Action[Execution]):
     """Remove the directory and the Docker contexts of a cluster."""
 
     directory: Path
-    expected: Sequence[Effect] = ()
 
     reach = Reach.WORKSPACE
 
     def describe(self) -> str:
         return f"remove {self.directory}"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, execution: Execution, /) -> None:
         store = execution.store

@@ -178,7 +178,7 @@ class _Drill:
         details.append("the copy is removed in the end")
         images = manifest.get("pulled")
         actions = [
-            _SetUpContainers("containers", request, files, {"driver": "docker"}, details),
+            _SetUpContainers("containers", request, files, {"driver": "docker"}, notes=details),
             *([_Pull(self, images)] if images else []),
             _Isolate(self),
             *copy.restoring(has_consul=saved.declaration.has_consul),

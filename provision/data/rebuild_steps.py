@@ -140,19 +140,11 @@ class SetUp(Action[Rebuilding]):
     request: ClusterRequest
     files: Mapping[str, bytes] = field(repr=False)
     arguments: Mapping[str, Any]
-    notes: Sequence[str]
-    expected: Sequence[Effect] = ()
 
     reach = Reach.OWNERSHIP
 
     def describe(self) -> str:
         return f"set up {self.machines}"
-
-    def details(self) -> Sequence[str]:
-        return self.notes
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, rebuilding: Rebuilding, /) -> None:
         store = rebuilding.store

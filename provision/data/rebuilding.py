@@ -107,7 +107,7 @@ def rebuild(
             )
         effects, files = list(rebuilding.effects(proposal)), files if is_new else {}
         actions = [
-            SetUp(", ".join(new.names), request, files, arguments, details, effects),
+            SetUp(", ".join(new.names), request, files, arguments, notes=details, expected=effects),
             *rebuilding.restoring(has_consul=new.has_consul),
             *([] if rebuilding.obstacle else [AwaitServices(timeout)]),
         ]

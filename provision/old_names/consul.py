@@ -48,7 +48,7 @@ def new_file(cluster: Cluster) -> Path:
 
 def describe(operation: ConsulOperation, file: Path) -> list[str]:
     steps = backup.plan_restore(operation, file)
-    return next(list(step.summary) for step in steps if isinstance(step, backup.RestoreSnapshot))
+    return next(list(step.notes) for step in steps if isinstance(step, backup.RestoreSnapshot))
 
 
 @dataclass(frozen=True, slots=True)

@@ -69,7 +69,7 @@ def recover_swarm(operation: Operation, loss: Loss) -> Path:
 
 
 def leave(operation: Operation, node: Node, swarm: str) -> None:
-    recovery_steps.DiscardState(node, swarm, ()).run(operation)
+    recovery_steps.DiscardState(node, swarm).run(operation)
 
 
 @dataclass(frozen=True, slots=True)

@@ -55,16 +55,23 @@ class Step:
 Context = TypeVar("Context")
 
 
+@dataclass(frozen=True, kw_only=True)
 class Action(ABC, Generic[Context]):
     """A step of a pure planner: a frozen dataclass, which can run again after an interruption.
 
     The defaults give a new kind of step all safeguards.
+
+    Parameters:
+        expected, notes: the effects and details that the planner knows.
 
     Attributes:
         disturbs: whether it conflicts with deployments even if it has no effects.
         repairs: whether it runs without first finishing the work of interrupted commands, because
             it does that itself, or because that work may be what fails.
     """
+
+    expected: Sequence[Effect] = ()
+    notes: Sequence[str] = ()
 
     reach: ClassVar[Reach] = Reach.NODES
     disturbs: ClassVar[bool] = True
@@ -76,11 +83,11 @@ class Action(ABC, Generic[Context]):
 
     def details(self) -> Sequence[str]:
         """Return further lines that the user needs for the decision."""
-        return ()
+        return self.notes
 
     def effects(self) -> Sequence[Effect]:
         """Return what stops, moves or is deleted. Waiting and bookkeeping have no effects."""
-        return ()
+        return self.expected
 
     def look_again(self, context: Context, /) -> Sequence[Effect]:
         """Return the effects by the nodes' present state, if the step can delete their data."""

@@ -20,7 +20,6 @@ from provision.cluster.images.push import copy_to_new_nodes
 from provision.cluster.images.registry import trust_everywhere
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.placement import returning
-from provision.cluster.survey.changes import Effect
 from provision.cluster.swarm import aftercare, recovery_steps, restart
 from provision.runner.events import RunFinished
 
@@ -33,14 +32,10 @@ class BootstrapStep(Action[BootstrapContext]):
         locks: whether it conflicts with deployments even without effects.
     """
 
-    expected: Sequence[Effect] = ()
     locks: bool = False
 
     repairs = True
     has_check_mode: ClassVar[bool] = False
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def on(self, context: BootstrapContext) -> Step:
         step = self.bound(context, terminal_only=True)

@@ -80,7 +80,7 @@ def plan_installation(operation: Operation, node: str | None) -> list[Step]:
     if previous and previous != host.name:
         expected += [Effect("stop", "program", "Prometheus", str(previous), "its metrics stay")]
     variables = {} if has_consul else {"monitoring_hosts": "all"}
-    configuration = ConfigureEngines("monitoring", (), expected, variables)
+    configuration = ConfigureEngines("monitoring", expected=expected, variables=variables)
     actions = Declare(host), configuration, AwaitMetrics(host)
     return [replace(a.bound(operation, terminal_only=True), repairs=False) for a in actions]
 

@@ -120,7 +120,7 @@ def plan_restore(
     outdated = restarts(view.nodes, "if its settings or tokens differ")
     return [
         SaveSnapshot("restored"),
-        RestoreSnapshot(server, file, lines),
+        RestoreSnapshot(server, file, notes=lines),
         *([AddManagementToken(server), tokens] if cluster.consul else []),
         Reconcile(server, view.nodes),
         RunPlaybook("consul", "configure the agents", expected=outdated),
@@ -166,15 +166,11 @@ class SaveSnapshot(Action[Operation]):
 class RestoreSnapshot(Action[Operation]):
     server: Node
     file: Path
-    summary: Sequence[str]
 
     repairs = True
 
     def describe(self) -> str:
         return f"restore {self.file}"
-
-    def details(self) -> Sequence[str]:
-        return self.summary
 
     def effects(self) -> Sequence[Effect]:
         return [Effect("replace", "Consul's", "state")]

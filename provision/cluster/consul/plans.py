@@ -40,7 +40,7 @@ def recovery(remains: Remains) -> list[Action[Operation]]:
         ]
     # Once the quorum is back, this command would refuse a second run.
     repair = Reconcile(next(iter(remains.survivors)), remains.nodes, only_warns=True)
-    return [ReplacePeers(remains.survivors, lines), repair]
+    return [ReplacePeers(remains.survivors, notes=lines), repair]
 
 
 def upgrade(installed: Installation, variables: Mapping[str, object]) -> list[Action[Operation]]:

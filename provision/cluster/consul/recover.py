@@ -64,15 +64,11 @@ class ReplacePeers(Action[Operation]):
     """Restart servers, given with their raft IDs, as the only members."""
 
     servers: Mapping[Node, str]
-    summary: Sequence[str]
 
     repairs = True
 
     def describe(self) -> str:
         return "form Consul from the remaining servers"
-
-    def details(self) -> Sequence[str]:
-        return self.summary
 
     def effects(self) -> Sequence[Effect]:
         return [Effect("replace", "Consul's", "servers"), *restarts(self.servers)]

@@ -176,7 +176,7 @@ def provision(
     """Install and configure Docker as declared. Raises MachineError."""
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        configure = ConfigureEngines("docker", names, _restarts(execution.survey, names))
+        configure = ConfigureEngines("docker", names, expected=_restarts(execution.survey, names))
         return execution.bind([IssueCertificates(), configure], terminal_only=True)
 
     _change(machines, plan, progress=progress, subscribers=subscribers)

@@ -27,22 +27,14 @@ from provision.terminal import clean
 
 @dataclass(frozen=True, kw_only=True)
 class NodeAction(Action[Operation]):
-    """A step whose planner knows its effects.
+    """A step that may be part of the removal of nodes.
 
     Parameters:
         disposal: is compared with the nodes again before the step. A drain and a departure remove
             the containers that show which data is in use, so they look as well.
     """
 
-    expected: Sequence[Effect] = ()
-    notes: Sequence[str] = ()
     disposal: Disposal | None = None
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
-
-    def details(self) -> Sequence[str]:
-        return self.notes
 
     def look_again(self, operation: Operation, /) -> Sequence[Effect]:
         if (disposal := self.disposal) is None or not disposal.nodes:

@@ -68,16 +68,12 @@ class SetupStep(Action[Setup]):
         asks_versions: whether the planner has not asked all nodes which versions they run.
     """
 
-    expected: Sequence[Effect] = ()
     restarting: Sequence[str] = ()
     wait: float = DRAIN_TIMEOUT
     asks_versions: bool = False
 
     reach = Reach.OWNERSHIP
     disturbs = False
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def look_again(self, setup: Setup, /) -> Sequence[Effect]:
         survey = look_at(setup.operation, self.restarting) if self.restarting else Survey()

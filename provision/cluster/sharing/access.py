@@ -131,7 +131,7 @@ def _update(execution: Execution, *, restarts: bool) -> _UpdateNodes:
     survey = look(
         execution.cluster, execution.sessions, parts=engines.PARTS, skip=execution.stopped
     )
-    return _UpdateNodes(engines.restarts(survey, everywhere=restarts))
+    return _UpdateNodes(expected=engines.restarts(survey, everywhere=restarts))
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,16 +165,11 @@ class _Revoke(Action[Operation]):
 class _UpdateNodes(Action[Operation]):
     """A failure on one node is reported but not raised, because the final check detects it."""
 
-    expected: Sequence[Effect]
-
     disturbs = False
     repairs = True  # A restart that cannot be finished must not leave a person's keys in place.
 
     def describe(self) -> str:
         return "update the SSH keys and the accepted authorities on all nodes"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, operation: Operation, /) -> None:
         @contextmanager

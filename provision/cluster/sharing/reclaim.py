@@ -102,7 +102,7 @@ def reclaim(
         return [
             _TakeOwnership(", ".join(names), identity).bound(context, question),
             _RegainConsul().bound(context),
-            _RegainDocker(restarts).bound(context, terminal_only=True),
+            _RegainDocker(expected=restarts).bound(context, terminal_only=True),
         ]
 
     reclaimed: Cluster = execute(workspace, name, plan, consent=consent, progress=progress)
@@ -194,13 +194,8 @@ class _RegainConsul(Action[_Context]):
 
 @dataclass(frozen=True, slots=True)
 class _RegainDocker(Action[_Context]):
-    expected: Sequence[Effect]
-
     def describe(self) -> str:
         return "save the swarm's unlock key, and give the Engines new certificates"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, context: _Context, /) -> Cluster:
         operation, cluster, survey = context.operation, context.operation.cluster, context.survey

@@ -103,4 +103,5 @@ def plan_unlock(operation: Operation) -> list[UnlockManagers]:
     if "locked" in autolock.states(view).values():
         autolock.keys(operation, save=False)
     names = [node.name for node in view.managers if autolock.has_lost_networks(view, node)]
-    return [UnlockManagers([e for n in names for e in effects_of(look_at(operation, [n]), n)])]
+    effects = [e for name in names for e in effects_of(look_at(operation, [name]), name)]
+    return [UnlockManagers(expected=effects)]

@@ -11,8 +11,17 @@ from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.interruption import of_engine, of_tasks, running_on
 from provision.cluster.survey.model import Survey
-from provision.cluster.swarm import recover, recovery_steps, restore_steps
+from provision.cluster.swarm import recover, restore_steps
 from provision.cluster.swarm.backup import About
+from provision.cluster.swarm.recovery_steps import (
+    BeginRecovery,
+    DiscardState,
+    EndRecovery,
+    LeadAlone,
+    PinToData,
+    RememberLabels,
+    RemoveManagers,
+)
 from provision.cluster.swarm.state import MANAGER_ROLE, Identity, Membership
 from provision.errors import MachineError, UsageError
 from provision.verify.checks.programs import FATAL_UPDATE
@@ -57,18 +66,16 @@ def recovery(remains: recover.Remains, name: str = "") -> list[Action[Operation]
     else:
         tasks = [container.task for container in running_on(survey, name) if container.task]
         effects += of_tasks(survey, name, "restart")
-        steps.append(recovery_steps.BeginRecovery(node, remains.backup, remains.moment, tasks))
+        steps.append(BeginRecovery(node, remains.backup, remains.moment, tasks))
     ids, leaving = (own.swarm, own.node), [copy.node for copy in copies]
     return [
         *steps,
-        recovery_steps.LeadAlone(node, ids, summary, effects, has_no_leader=not remains.begun),
-        recovery_steps.PinToData(node, survey, remains.moment),
-        recovery_steps.RememberLabels([other.name for other in leaving]),
-        *(recovery_steps.DiscardState(n, own.swarm, of_tasks(survey, n.name)) for n in leaving),
-        recovery_steps.RemoveManagers(
-            node, own.node, [*lost], [other.node for other in copies.values()]
-        ),
-        recovery_steps.EndRecovery(node, tasks),
+        LeadAlone(node, ids, notes=summary, expected=effects, has_no_leader=not remains.begun),
+        PinToData(node, survey, remains.moment),
+        RememberLabels([other.name for other in leaving]),
+        *(DiscardState(n, own.swarm, expected=of_tasks(survey, n.name)) for n in leaving),
+        RemoveManagers(node, own.node, [*lost], [other.node for other in copies.values()]),
+        EndRecovery(node, tasks),
     ]
 
 
@@ -149,9 +156,7 @@ def reset(returned: recover.ReturnedManager) -> list[Action[Operation]]:
             f"{name} is still a member of the swarm that {returned.connected} manages",
             hint=f"run `provision node replace {name}` to create it again if it does not work",
         )
-    step = recovery_steps.DiscardState(
-        returned.node, returned.swarm, of_tasks(returned.survey, name)
-    )
+    step = DiscardState(returned.node, returned.swarm, expected=of_tasks(returned.survey, name))
     step.refuse_other_swarm(returned.identity)
     return [step]
 
@@ -196,13 +201,13 @@ def restore(
     # The time of the backup is rounded down.
     moment = datetime.fromisoformat(about.taken).astimezone() + timedelta(seconds=1)
     present = {about.node, *(member.identity.node for member in members if member.identity)}
+    copy = restore_steps.CopyState(node, content, expected=of_engine(survey, name))
+    summary = restore_summary(about, managers[name], survey)
     return [
-        *([] if is_copied else [restore_steps.CopyState(node, content, of_engine(survey, name))]),
-        recovery_steps.LeadAlone(
-            node, ids, restore_summary(about, managers[name], survey), effects, drain=True
-        ),
+        *([] if is_copied else [copy]),
+        LeadAlone(node, ids, notes=summary, expected=effects, drain=True),
         restore_steps.ReturnLabels(node, about),
-        recovery_steps.PinToData(node, survey, moment),
+        PinToData(node, survey, moment),
         restore_steps.UpdateMembers(node, present),
         RunPlaybook("swarm", "let the other nodes join the swarm"),
         AwaitHealthy("swarm"),

@@ -67,8 +67,6 @@ class LeadAlone(Action[Operation]):
 
     node: Node
     ids: tuple[str, str]
-    summary: Sequence[str]
-    expected: Sequence[Effect]
     drain: bool = False
     has_no_leader: bool = False
 
@@ -76,12 +74,6 @@ class LeadAlone(Action[Operation]):
 
     def describe(self) -> str:
         return f"make {self.node.name} the only manager"
-
-    def details(self) -> Sequence[str]:
-        return self.summary
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, operation: Operation, /) -> None:
         if self.has_no_leader or not has_leader(operation, self.node):
@@ -128,7 +120,6 @@ class DiscardState(Action[Operation]):
 
     node: Node
     swarm: str
-    stopped: Sequence[Effect]
 
     repairs = True
 
@@ -136,7 +127,7 @@ class DiscardState(Action[Operation]):
         return f"let {self.node.name} leave the old swarm"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("delete", "the swarm's", "state", self.node.name), *self.stopped]
+        return [Effect("delete", "the swarm's", "state", self.node.name), *self.expected]
 
     def refuse_other_swarm(self, identity: Identity) -> None:
         if identity.swarm != self.swarm:

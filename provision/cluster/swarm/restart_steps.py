@@ -45,7 +45,6 @@ class Maintain(Action[Operation]):
     force: bool = True
     retry: str = ""
     later: Sequence[str] = ()
-    expected: Sequence[Effect] = ()
 
     repairs = True
 
@@ -95,7 +94,6 @@ class ConfigureEngines(Action[Operation]):
 
     playbook: str
     names: Sequence[str] = ()
-    expected: Sequence[Effect] = ()
     variables: Mapping[str, Any] = field(default_factory=dict, repr=False)
     wait: float = DRAIN_TIMEOUT
 
@@ -104,9 +102,6 @@ class ConfigureEngines(Action[Operation]):
     def describe(self) -> str:
         nodes = ", ".join(self.names) or "all nodes"
         return f"run the playbook {self.playbook} on {nodes}, and restart Docker where necessary"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, operation: Operation, /) -> None:
         restart.configure(
@@ -133,15 +128,10 @@ class FinishRestarts(Action[Operation]):
 class UnlockManagers(Action[Operation]):
     """Unlock the locked managers, and return them."""
 
-    expected: Sequence[Effect] = ()
-
     repairs = True
 
     def describe(self) -> str:
         return "unlock managers, and restart Docker on those that have lost their networks"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.expected
 
     def run(self, operation: Operation, /) -> Sequence[Node]:
         return restart.unlock_and_repair(operation)

@@ -36,13 +36,9 @@ def digest(content: bytes) -> str:
 class CopyState(Action[Operation]):
     node: Node
     content: bytes = field(repr=False)
-    stopped: Sequence[Effect]
 
     def describe(self) -> str:
         return f"stop Docker on {self.node.name}, and copy the swarm's state to it"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.stopped
 
     def run(self, operation: Operation, /) -> None:
         forget(operation)

@@ -51,7 +51,7 @@ def plan_backup(snapshot: Snapshot, items: Sequence[Item]) -> list[Action[Backup
         is_local = snapshot.copy(item.node, item.name).is_local
         if item.kind == "folder" and is_scratch and is_local and any(item.users.values()):
             folders[item.node].append(item.name)
-    return [*steps, SaveIndex(_manifest(snapshot, items, data), folders, items, notes)]
+    return [*steps, SaveIndex(_manifest(snapshot, items, data), folders, items, notes=notes)]
 
 
 def _dumps(snapshot: Snapshot) -> Iterator[Item]:

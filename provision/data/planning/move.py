@@ -33,7 +33,8 @@ def _move(group: Group, node: str, wait: float = DRAIN_TIMEOUT) -> list[Action[O
         )
     sources = {s: snapshot.labels(origin, s) for s in group.sources if s in snapshot.copies[origin]}
     changes = [data_effect("move", source, origin, f"to {node}") for source in sources]
-    steps = [Transfer(origin, node, sources, changes), switch(snapshot, node, list(sources))]
+    transfer = Transfer(origin, node, sources, expected=changes)
+    steps = [transfer, switch(snapshot, node, list(sources))]
     return group.restart_on(node, steps, verb="move", wait=wait)
 
 

@@ -47,7 +47,7 @@ def kept(snapshot: Snapshot, node: str, sources: Collection[str], fate: str) -> 
 
 
 def switch(snapshot: Snapshot, node: str, sources: Sequence[str], *, empty: bool = False) -> Switch:
-    return Switch(node, sources, empty, kept(snapshot, node, sources, "renamed"))
+    return Switch(node, sources, empty, expected=kept(snapshot, node, sources, "renamed"))
 
 
 @dataclass(frozen=True)
@@ -185,7 +185,7 @@ class Group:
                 changes.append(Effect("keep", kind, name, origin, details))
         new = [replace(home, node=node) for home in self.members]
         labels = {source: snapshot.labels(origin, source) for source in sources}
-        steps = [*steps, SetHomes(new, labels, outdated, changes)]
+        steps = [*steps, SetHomes(new, labels, outdated, expected=changes)]
         return around(snapshot, self.members, steps, following=following, verb=verb, wait=wait)
 
     def _can_follow(self, service: str, node: str) -> bool:
@@ -269,7 +269,7 @@ def around(
     return [
         *([tie] if tie.homes or tie.replicas or tie.volumes else []),
         *([Follow(following, members[0].service)] if following else []),
-        Stop([home.service for home in members], sorted(writers), sources, changes),
+        Stop([home.service for home in members], sorted(writers), sources, expected=changes),
         *steps,
         Start([home for home in new if home.service in specs] or new),
         *([awaiting] if services and (wait or tie.replicas) else []),

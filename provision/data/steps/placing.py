@@ -72,13 +72,9 @@ class Transfer(Action[Operation]):
     origin: str
     node: str
     sources: Labels
-    changes: Sequence[Effect]
 
     def describe(self) -> str:
         return f"copy {', '.join(self.sources)} from {self.origin} to {self.node}"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.changes
 
     def run(self, operation: Operation) -> None:
         cluster, sources = operation.cluster, list(self.sources)
@@ -154,14 +150,10 @@ class Stop(Action[Operation]):
     homes: Sequence[str]
     others: Sequence[str]
     sources: Mapping[str, Sequence[str]]
-    changes: Sequence[Effect]
 
     def describe(self) -> str:
-        names = dict.fromkeys(effect.name for effect in self.changes if effect.verb != "keep")
+        names = dict.fromkeys(effect.name for effect in self.expected if effect.verb != "keep")
         return f"stop {', '.join(names)}" if names else "check that nothing writes to the data"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.changes
 
     def run(self, operation: Operation) -> None:
         homes, cluster = Homes.read(operation.view), operation.cluster
@@ -195,14 +187,10 @@ class Switch(Action[Operation]):
     node: str
     sources: Sequence[str]
     is_empty: bool = False
-    changes: Sequence[Effect] = ()
 
     def describe(self) -> str:
         verb = "empty" if self.is_empty else "switch to the new files of"
         return f"{verb} {', '.join(self.sources)} on {self.node}"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.changes
 
     def run(self, operation: Operation) -> None:
         remounts.note_users(operation, self.node, self.sources)
@@ -221,13 +209,9 @@ class SetHomes(Action[Operation]):
     homes: Sequence[Home]
     labels: Labels
     outdated: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    changes: Sequence[Effect] = ()
 
     def describe(self) -> str:
         return f"record the home of {', '.join(f'{h.service} on {h.node}' for h in self.homes)}"
-
-    def effects(self) -> Sequence[Effect]:
-        return self.changes
 
     def run(self, operation: Operation) -> None:
         view, store = operation.view, operation.cluster.store

@@ -206,13 +206,9 @@ class SaveIndex(Action[BackupRun]):
     manifest: Mapping[str, Any] = field(repr=False)
     folders: Mapping[str, Sequence[str]]
     items: Sequence[Item]
-    notes: Sequence[str]
 
     def describe(self) -> str:
         return "save the swarm, Consul if there is one, and the cluster's state and secrets"
-
-    def details(self) -> Sequence[str]:
-        return self.notes
 
     def run(self, backup: BackupRun) -> None:
         operation, cluster = backup.operation, backup.operation.cluster

@@ -99,7 +99,9 @@ def test_every_recovery_saves_and_keeps_the_newest_state_of_one_swarm(operation)
 def test_only_a_discarded_manager_of_the_same_swarm_is_reset():
     identity = Identity("ours", "id2", "swarm-manager", datetime.now(UTC))
     returned = recover.ReturnedManager(NODES[1], "n1", "ours", ["id1"], identity)
-    assert recovery_plan.reset(returned) == [recovery_steps.DiscardState(NODES[1], "ours", [])]
+    assert recovery_plan.reset(returned) == [
+        recovery_steps.DiscardState(NODES[1], "ours", expected=[])
+    ]
     for message, change in {
         "no manager except n2": {"connected": ""},
         "not in a swarm": {"identity": None},
@@ -140,7 +142,7 @@ def test_recover_refuses(operation, states, has_leader, message):
 
 def test_a_manager_of_another_swarm_is_not_made_to_leave(operation):
     with pytest.raises(UsageError, match="nothing was changed"):
-        recovery_steps.DiscardState(NODES[0], "ours", []).run(operation(Disk(swarm="other")))
+        recovery_steps.DiscardState(NODES[0], "ours").run(operation(Disk(swarm="other")))
 
 
 @pytest.fixture
