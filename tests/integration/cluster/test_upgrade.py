@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 import docker
@@ -21,10 +22,13 @@ from provision.machines import baked_image, state
 from provision.machines.docker.engine import Engine
 from provision.machines.store import ClusterStore
 from tests import forked
+from tests.data_keepers import IMPORT_IMAGE, create_writer, lines_written, volume_file
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.conftest import image_with_docker, print_progress
+from tests.progress import NOT_RUN
 from tests.stored import recordings
 from tests.stored.recordings import DATA, KEY, SECRET, STACK, STORE_DATA, VALUE, VERSIONS
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -52,9 +56,9 @@ class Release:
         self.source.mkdir()
         subprocess.run(["tar", "-x", "-C", self.source], input=archive, check=True)
 
-    def run(self, *arguments: str, fails: bool = False) -> str:
-        result = subprocess.run(
-            [sys.executable, "-m", "provision", "--cluster", self.lab.cluster, *arguments],
+    def start(self, *arguments: str) -> subprocess.Popen[str]:
+        return subprocess.Popen(
+            [sys.executable, "-um", "provision", "--cluster", self.lab.cluster, *arguments],
             cwd=self.lab.folder,
             env={**os.environ, "PYTHONPATH": str(self.source)},
             stdin=subprocess.DEVNULL,
@@ -62,8 +66,18 @@ class Release:
             stderr=subprocess.STDOUT,
             text=True,
         )
-        assert bool(result.returncode) == fails, result.stdout
-        return result.stdout
+
+    def run(self, *arguments: str, fails: bool = False, kill_at: str = "") -> str:
+        output = ""
+        with self.start(*arguments) as process:
+            for line in process.stdout:
+                output += line
+                if kill_at and kill_at in line:
+                    process.kill()
+                    return output
+        assert not kill_at, output
+        assert bool(process.returncode) == fails, output
+        return output
 
 
 def from_history(commit: str, lab: CommandLine) -> Release | None:
@@ -157,6 +171,32 @@ def test_a_cluster_of_d951c54f_is_upgraded(lab: CommandLine) -> None:
         upgrade_running_cluster(release, lab)
     else:
         rebuild_recorded_cluster("d951c54f", lab)
+
+
+def test_a_replacement_that_0_5_0_began_is_finished(lab: CommandLine) -> None:
+    if not (release := from_history("6a04bd9d", lab)):
+        pytest.skip(f"{NOT_RUN}: this clone lacks the history")
+    manager, worker = partial(lab.on, 1), partial(lab.on, 2)
+    release.run("up", "--driver", "docker", "--image", node_image(), "--nodes", "2", *SOURCES)
+    release.run("bootstrap", "swarm")
+    release.run("run", "all", "-m", "shell", "-a", IMPORT_IMAGE)
+    create_writer(manager, "db", "--constraint", "node.role==worker")
+    eventually(lambda: lines_written(worker, "db"), "db writes")
+    worker("echo precious > /var/lib/docker/volumes/db_data/_data/note")
+    release.run("cluster", "home", "db", "--node", "2")
+    homes = lab.run("cluster", "home", "--json").stdout
+
+    release.run("node", "replace", "2", "--yes", kill_at=": destroyed")
+    saved = {file.name for file in (lab.state / "replacing" / lab.node(2)).iterdir()}
+    assert saved >= {"volume-db_data.tar", "homes.tar"}
+    lab.run("node", "replace", "2", "--yes")
+
+    assert volume_file(worker, "db_data", "note").strip() == "precious"
+    lines = lines_written(worker, "db")
+    eventually(lambda: lines_written(worker, "db") > lines, "db appends more lines")
+    assert lab.run("cluster", "home", "--json").stdout == homes
+    assert not list(lab.state.glob("replacing/*"))
+    lab.wait_until_healthy()
 
 
 def test_a_cluster_of_ba4b41a_is_rebuilt_from_its_state_and_backups(lab: CommandLine) -> None:
