@@ -234,14 +234,23 @@ def create(source: str, labels: Mapping[str, str], folder: str = "") -> Place:
 
 
 def rename_volume(old: str, new: str, labels: Mapping[str, str]) -> None:
-    """Give the files of a volume to one that is missing or empty.
+    """Give the files of a volume to one that is missing or empty."""
+    move_files(locate(old).path, create(new, labels).path)
 
-    A mount follows its folder, so a running container goes on writing, now to the new volume.
+
+def move_files(origin: str, target: str) -> None:
+    """Rename a folder durably, and leave an empty one in its place. Raises OSError.
+
+    A mount follows its folder, so a running container goes on writing, now to the target.
     """
-    origin, target = locate(old).path, create(new, labels).path
     os.rename(origin, target)  # This fails if the target has files.
     os.mkdir(origin)
-    subprocess.run(["sync", os.path.dirname(origin), os.path.dirname(target)], check=True)
+    for path in (origin, target):
+        parent = os.open(os.path.dirname(path), os.O_RDONLY)
+        try:
+            os.fsync(parent)
+        finally:
+            os.close(parent)
 
 
 def mark(sources: Mapping[str, Mapping[str, str]], token: str) -> None:

@@ -2,7 +2,7 @@
 
 Swarm gives each new task new anonymous volumes, and deletes the old ones with the old task. Their
 folders are therefore renamed to a safe place before the restart, and into the volumes of the new
-task's container before it starts. A mount follows its folder through a rename.
+task's container before it starts. Nothing is copied, because a mount follows its folder.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import re
 import time
 from typing import Any, Dict, List, Mapping, Optional
 
+from provision.agent.data import move_files
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed
 
@@ -161,8 +162,7 @@ def _set_aside(volume: Mapping[str, str]) -> None:
         return
     try:
         os.makedirs(os.path.dirname(volume["kept"]), mode=0o700, exist_ok=True)
-        os.rename(volume["at"], volume["kept"])
-        os.mkdir(volume["at"])
+        move_files(volume["at"], volume["kept"])
     except OSError as error:
         raise ModuleFailed(
             "cannot keep the anonymous volume of {}: {}".format(volume["slot"], error)
