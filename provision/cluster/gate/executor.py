@@ -11,13 +11,14 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, TypeVar
 
+from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import NoAnswer
 from provision.cluster import ownership
 from provision.cluster.act import late_lock
 from provision.cluster.act.steps import Action, Approval, Reach, Step, carry_out, describe
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.gate import caller, other_project, unfinished
-from provision.cluster.gate.lock import Lock, Managers, NoManager
+from provision.cluster.gate.cluster_lock import ClusterLock, Managers, NoManager
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.survey import owner
 from provision.cluster.survey.changes import Effect
@@ -34,9 +35,6 @@ Kind = TypeVar("Kind", bound=Operation)
 
 Planner = Callable[["Execution"], Sequence[Step]]
 """Observes a cluster and returns the steps. It changes nothing, and may be called repeatedly."""
-
-_SLOW_FAILURE = 5.0
-"""Seconds. A repair does not try again to lock after a longer failure, as without a quorum."""
 
 _running: ContextVar[tuple[Execution, ...]] = ContextVar("running", default=())
 
@@ -75,13 +73,13 @@ def execute(
             return _dry_run(steps)
         approval = Approval(steps, consent or client.consent)
         for execution in executions:
-            if (execution.needs_lock and execution.lock()) or approval.has_asked:
+            if execution.lock.begin(execution.steps, execution.observed_at) or approval.has_asked:
                 execution.plan(plan)
                 for step in execution.steps:
                     approval.require(step, step.effects)
         for execution in executions:
             for step in execution.steps:
-                execution.regain_lock(step)
+                execution.lock.regain(step, execution.steps)
                 result = approval.run(replace(step, run=partial(execution.run, step)))
     return result
 
@@ -141,9 +139,9 @@ class Execution:
         self.subscribers, self.check, self.cleanup = subscribers, check, cleanup
         self.steps: Sequence[Step] = ()
         self._progress, self._notes = progress, set[tuple[str, str]]()
-        self._is_planning, self._is_owner, self._observed_at = False, False, 0.0
-        self._lock: Lock | None = None
-        self._is_lock_slow = self._has_warned = False
+        self._is_planning, self._is_owner, self.observed_at = False, False, 0.0
+        lock = ClusterLock(self._managers, partial(self.progress, ""))
+        self.lock: ClusterLock = self._outer.lock if self._outer else lock
 
     @cached_property
     def sessions(self) -> SessionPool:
@@ -208,7 +206,7 @@ class Execution:
         """Observe and plan afresh, and refuse steps that this workspace or project may not run."""
         for name in ("cluster", "stopped", "survey"):
             vars(self).pop(name, None)
-        self._is_planning, self._is_owner, self._observed_at = True, False, time.monotonic()
+        self._is_planning, self._is_owner, self.observed_at = True, False, time.monotonic()
         try:
             self.steps = planner(self)
         finally:
@@ -241,67 +239,21 @@ class Execution:
                 return
         self.plan(planner)
 
-    @property
-    def needs_lock(self) -> bool:
-        return any(s.effects or s.disturbs for s in self.steps if s.reach is not Reach.WORKSPACE)
-
-    def lock(self) -> bool:
-        """Keep deployments out from now on, and return whether one may have outdated the plan."""
-        if self._acquire() and self._lock:
-            return self._lock.has_missed_changes(time.monotonic() - self._observed_at)
-        return bool(self._lock and self._lock.has_waited)
-
-    def regain_lock(self, step: Step) -> None:
-        """Lock again before an effect, because this machine may have slept or met an election."""
-        is_due = self.needs_lock and step.effects and step is not self.steps[0]
-        if is_due and not ((self._outer or self)._is_lock_slow and step.repairs):
-            self._acquire()
-
     def run(self, step: Step) -> Any:
-        """Run a step. If it ends the quorum, unlock first, because that is impossible afterward."""
-        holder = self._outer or self
-        if holder._lock:
-            leaving = {e.name for e in step.effects if e.kind in ("machine", "node")}
-            holder._managers.ask_last(leaving)
-            is_final = leaving and all(other.reach is Reach.MACHINES for other in self.steps)
-            if Effect("delete", "cluster", self.store.name) in step.effects or (
-                is_final and not holder._managers.have_quorum_without(leaving)
-            ):
-                holder._unlock()
-        with late_lock.offered(self._acquire):
+        self.lock.prepare_for(step, self.steps)
+        with late_lock.offered(self.lock.acquire):
             return step.run()
 
-    @cached_property
     def _managers(self) -> Managers:
+        if not self.store.state_file.exists():
+            raise NoManager("the cluster does not exist yet")
         # Agents of its own renew the lock while a step keeps the command's agents busy.
-        view = self.cluster.view(self.cleanup.enter_context(self.sessions.with_own_agents()))
-        self.cleanup.callback(self._unlock)
+        sessions = self.cleanup.enter_context(self.sessions.with_own_agents())
+        self.cleanup.callback(self.lock.release)
         # The plan's cluster may have other managers than the saved one.
         nodes = [*self.cluster.declaration.managers, *self.read_cluster().declaration.managers]
+        view = self.cluster.view(sessions, unreachable=UnreachableNodes(retry=0))
         return Managers(view, {node.name for node in nodes}, self.sessions.has_reached)
-
-    def _acquire(self) -> bool:
-        """Wait for the lock, and return whether this command has it. Repairs must work without."""
-        if self._outer:
-            return self._outer._acquire()
-        if not self.store.state_file.exists():
-            return False
-        began, self._is_lock_slow = time.monotonic(), False
-        try:
-            self._lock = self._lock or Lock(self._managers, None, partial(self.progress, ""))
-            self._lock.acquire()
-            return True
-        except (NoAnswer, ProvisionError) as error:
-            self._is_lock_slow = time.monotonic() - began > _SLOW_FAILURE
-            if not (self._has_warned or isinstance(error, NoManager)):
-                self._has_warned = True
-                self.progress("", f"note: continuing without the cluster's lock: {error}")
-            return False
-
-    def _unlock(self) -> None:
-        if self._lock:
-            self._lock.release()
-        self._lock = None
 
     def _operation(self, kind: type[Kind]) -> Kind:
         return kind(self.cluster, self.sessions, partial(self.progress, ""), self.subscribers)
@@ -322,10 +274,10 @@ class Execution:
         operation, is_changed = self._operation(Operation), False
         for work in unfinished.read(self.store, operation.view if asks_nodes else None):
             if work.finish and not self.check:
-                self._acquire()
+                self.lock.acquire()
                 work.finish(operation)
                 is_changed = True
             else:
                 operation.progress(f"warning: {work}")
-        self._unlock()  # A question may follow.
+        self.lock.release()  # A question may follow.
         return is_changed

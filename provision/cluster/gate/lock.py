@@ -16,23 +16,21 @@ import secrets
 import socket
 import threading
 import uuid
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
+from provision.access.view import NoAnswer
 from provision.agent.engine_api import Engine
-from provision.agent.swarm_lock import PREFIX, STEPS, run
+from provision.agent.swarm_lock import PREFIX, STEPS
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.gate import caller
-from provision.cluster.model.quorum import Quorum
 from provision.errors import ProvisionError, UsageError
 from provision.terminal import clean
-from provision.threads import ThreadPool
 from provision.waiting import attempts
 
 RENEWAL, EXPIRY = 3.0, 30.0
@@ -121,6 +119,8 @@ class Lock:
                 self._is_claimed = False
                 self._call("release", self._labels)
         _threads.pop(self._labels["token"], None)
+        if self._renewer.is_alive():
+            self._renewer.join()
 
     def _call(self, *arguments: Any) -> Any:
         with self._mutex, engine_errors():
@@ -194,51 +194,6 @@ def stack_locked(
         if lock.has_waited:
             reconnect()
         yield cluster, engine
-
-
-class NoManager(ProvisionError):
-    """No node manages a swarm, so there is nothing to lock."""
-
-
-class Managers:
-    """Send the requests of a lock to the first manager that can answer them.
-
-    Parameters:
-        is_up: takes a node's name. No time is spent on nodes that the command has not reached.
-    """
-
-    def __init__(
-        self, view: ClusterView, names: Collection[str], is_up: Callable[[str], bool]
-    ) -> None:
-        self._view, self._is_up = view, is_up
-        self._nodes = [node for node in view.nodes if node.name in names]
-
-    def ask_last(self, names: Collection[str]) -> None:
-        self._nodes = sorted(self._nodes, key=lambda node: node.name in names)
-
-    def have_quorum_without(self, names: Collection[str]) -> bool:
-        votes = {n.name: self._is_up(n.name) and n.name not in names for n in self._nodes}
-        return Quorum("managers", votes).tolerated >= 0
-
-    def __call__(self, step: str, *arguments: Any) -> Any:
-        def ask(node: Node) -> Any:
-            return self._view.call(node, run, step, [*arguments], action="lock the cluster")
-
-        nodes = [node for node in self._nodes if self._is_up(node.name)]
-        failure: Exception = NoManager("no manager runs")
-        for node in nodes:
-            pool = ThreadPool(1)
-            pending = pool.submit(ask, node)
-            pool.shutdown(wait=False)
-            try:
-                if reply := pending.result(None if node is nodes[-1] else EXPIRY / 2):
-                    return reply["answer"]
-            except NoAnswer as error:
-                failure = error
-            except TimeoutError:  # A machine without power closes no session.
-                failure = NoAnswer.for_action("lock the cluster", node, TIMED_OUT)
-            self.ask_last([node.name])
-        raise failure
 
 
 def _holder(row: Mapping[str, Any]) -> dict[str, str]:

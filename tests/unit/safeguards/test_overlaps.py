@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -13,7 +14,7 @@ from provision.cluster.gate.executor import execute
 from provision.cluster.gate.lock import EXPIRY
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
-from provision.errors import UsageError
+from provision.errors import Unreachable, UsageError
 from tests.unit.safeguards.swarm import refusal
 
 CLUSTER, STACK = "provision-lock-cluster", "provision-lock-0123456789abcdef"
@@ -160,6 +161,55 @@ def test_a_damaged_journal_is_named_and_kept(lab):
 def test_a_command_says_once_that_it_runs_unlocked(lab):
     with lab.at("POST /configs/create"):
         assert lab.run("node remove 3 --yes").count("without the cluster's lock") == 1
+    assert EXPIRY < lab.now < 2 * EXPIRY
+
+
+@pytest.mark.parametrize("line", ["node remove 3", "up --nodes 2"])
+def test_a_removal_waits_for_an_election_and_sees_what_was_deployed(lab, line):
+    def elect():
+        if lab.now < 20:
+            raise refusal(503, "The swarm does not have a leader.")
+        if not lab.swarm.names("services"):
+            lab.create_service("late", "rows")
+            lab.swarm.find("services", "late")["UpdatedAt"] = "2999-01-01T00:00:00Z"
+
+    with lab.at("POST /configs/create", elect):
+        assert "without the cluster's lock" not in lab.run(f"{line} --yes", 2)
+    assert lab.place("late") == 3
+
+
+@pytest.mark.parametrize("error", [TimeoutError("timed out"), Unreachable("reset", host="n")])
+def test_one_error_does_not_let_a_later_step_delete_unlocked(lab, error):
+    errors = []
+
+    def lose():
+        lab.swarm.rows["configs"].clear()
+        errors.append(error)
+
+    def fail():
+        if errors:
+            raise errors.pop()
+
+    steps = [Step("sleep", lose), Step("delete", lambda: lab.swarm.names("configs"), [LOSS])]
+    with lab.at("GET /configs", fail):
+        assert run(lab, lambda _: steps, delete_volumes=True) == [CLUSTER]
+
+
+@pytest.mark.parametrize(("off", "repairs"), [((2, 3), False), ((), True)])
+def test_a_lost_quorum_or_a_repair_waits_for_no_election(unformed, off, repairs):
+    lab = unformed
+    lab.form(managers=3)
+    for number in off:
+        lab[number].power(on=False)
+    lab.swarm.has_leader = False
+    step = Step("delete", lambda: lab.now, [LOSS], repairs=repairs)
+    assert run(lab, lambda _: [step], delete_volumes=True) < 5
+
+
+def test_no_thread_outlives_a_command(lab):
+    before = set(threading.enumerate())
+    assert set(run(lab, lambda _: [Step("list", threading.enumerate)])) - before
+    assert set(threading.enumerate()) <= before
 
 
 def test_a_cluster_without_a_swarm_misses_no_lock(lab):

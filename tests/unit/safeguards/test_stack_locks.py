@@ -58,8 +58,7 @@ def test_a_lock_is_renewed_and_released_even_after_an_error(lab, monkeypatch):
     ):
         assert all(renewals.acquire(timeout=30) for _ in range(2))
         raise KeyError
-    for thread in set(threading.enumerate()) - threads:
-        thread.join()
+    assert set(threading.enumerate()) <= threads
     assert lab.swarm.names("configs") == []
 
 
