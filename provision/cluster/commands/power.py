@@ -11,11 +11,13 @@ from typing import Any
 from provision import grouping
 from provision.access.view import Finding
 from provision.cluster import ownership, servers
+from provision.cluster.act import late_lock
 from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands import repair, status
 from provision.cluster.credentials import consul_tls
 from provision.cluster.gate.executor import Execution, execute
+from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.machine_steps import Start
 from provision.cluster.nodes.planning import plan_stop
 from provision.cluster.nodes.snapshot import Snapshot
@@ -24,9 +26,9 @@ from provision.cluster.placement import pins, returning
 from provision.cluster.survey import owner
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
-from provision.cluster.swarm import aftercare
+from provision.cluster.swarm import aftercare, autolock
 from provision.cluster.swarm.restart import resume, unlock_and_repair
-from provision.errors import MachineError, UsageError
+from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import MachineState
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.verify.checks import consul, consul_security, services, swarm
@@ -190,6 +192,8 @@ def _wait_until_healthy(
     """Wait for everything that is formed, and return the step that forms the rest."""
     cluster = operation.cluster
     failed = [trouble for trouble in repair.start_failed(operation, "docker") if trouble.reason]
+    if failed:
+        _unlock_others(operation, {trouble.node.name for trouble in failed})
     repair.refuse(operation, failed, _BOOTSTRAP_HINT)
     rows = _wait_for_engines(operation, timeout)
     unformed = rows[0].unformed
@@ -218,6 +222,7 @@ def _wait_until_healthy(
         _start_consul(operation, members)
         wait(consul.checks(cluster.consul))
     if has_swarm:
+        late_lock.take()  # Stopped managers could not store it, and services change from here on.
         aftercare.mend_networks(operation)
         returning.label_homes(operation)
         aftercare.revive_services(operation)
@@ -232,6 +237,16 @@ def _wait_until_healthy(
         return None
     rows = status.ask_nodes(operation.view, status.node_rows(cluster))
     return status.repair(rows, ()) or ("provision bootstrap", "let all nodes join the cluster")
+
+
+def _unlock_others(operation: Operation, failed: Collection[str]) -> None:
+    """Let the services run on the other nodes, if their managers can elect a leader."""
+    votes = {node.name: node.name not in failed for node in operation.view.managers}
+    try:
+        if Quorum("managers", votes).tolerated >= 0:
+            autolock.unlock(operation)
+    except ProvisionError as error:  # It must not hide why Docker has failed.
+        operation.progress(f"warning: {error}")
 
 
 def _start_consul(operation: Operation, members: Collection[str]) -> None:

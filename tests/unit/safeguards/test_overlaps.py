@@ -10,11 +10,14 @@ import pytest
 
 from provision.cluster import journal
 from provision.cluster.act.steps import Reach, Step
+from provision.cluster.commands import power
 from provision.cluster.gate.executor import execute
 from provision.cluster.gate.lock import EXPIRY
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.errors import Unreachable, UsageError
+from provision.transport.pool import SessionPool
+from provision.verify.checks.programs import Trouble
 from tests.unit.safeguards.swarm import refusal
 
 CLUSTER, STACK = "provision-lock-cluster", "provision-lock-0123456789abcdef"
@@ -261,6 +264,41 @@ def test_start_names_the_command_that_it_waits_for(lab, monkeypatch):
     monkeypatch.setattr("provision.cluster.commands.power._wait_until_healthy", lambda *_: None)
     with held(lab, STACK):
         assert "waiting for `provision other`" in lab.run("start")
+
+
+def test_start_locks_at_the_new_addresses_before_it_changes_services(lab, monkeypatch):
+    lab.run("stop")
+    lab[1].address, seen, addresses = "127.0.9.1", [], []
+    connect = SessionPool.get
+
+    def get(pool, target, become=None):
+        addresses.append(target.address)
+        return connect(pool, target, become)
+
+    def mend(operation):
+        seen.extend([*lab.swarm.names("configs"), addresses[-1]])
+        raise UsageError("far enough")
+
+    monkeypatch.setattr(SessionPool, "get", get)
+    monkeypatch.setattr(SessionPool, "has_reached", lambda _, name: lab.machines[name].is_on)
+    monkeypatch.setattr(power.aftercare, "mend_networks", mend)
+    assert "far enough" in lab.run("start", 2)
+    assert seen == [CLUSTER, "127.0.9.1"]
+
+
+@pytest.mark.parametrize(("number", "has_quorum"), [(3, True), (1, False)])
+def test_start_unlocks_the_managers_despite_a_failed_docker(lab, monkeypatch, number, has_quorum):
+    def start_failed(operation, program):
+        return [Trouble(operation.view.nodes[number - 1], program, "", {}, "is masked", True)]
+
+    def unlock(operation):
+        raise UsageError("no key is saved")
+
+    monkeypatch.setattr(power.repair, "start_failed", start_failed)
+    monkeypatch.setattr(power.autolock, "unlock", unlock)
+    warnings, _, error = lab.run("start", 1).partition("error:")
+    assert "is masked" in error
+    assert ("no key is saved" in warnings) == has_quorum
 
 
 def test_a_nested_command_locks_through_the_outer_one(lab):
