@@ -96,8 +96,10 @@ def _hosts(common: Settings, cluster: Cluster, file: Path, names: Sequence[str])
 def _play(common: Settings, cluster: Cluster, file: Path, name: str) -> int:
     from provision.cli import play
     from provision.cli.testing.runners import invoke
+    from provision.cluster.gate.lock import awaiting_children
 
     copy = replace(common)
     copy.workspace = common.workspace
     arguments = ["-i", str(cluster.store.inventory), "--limit", name, "--", str(file)]
-    return invoke(copy, play.command, arguments)
+    with awaiting_children():
+        return invoke(copy, play.command, arguments)

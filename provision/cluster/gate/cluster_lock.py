@@ -70,7 +70,7 @@ class ClusterLock:
             try:
                 if not self._is_connected:
                     self._managers, self._is_connected = self._connect(), True
-                self._lock = self._lock or Lock(lambda *a: self._managers(*a), None, self._progress)
+                self._lock = self._lock or Lock(self._request, None, self._progress)
                 self._lock.acquire()
                 self._is_slow = self._is_broken = False
                 return True
@@ -93,6 +93,9 @@ class ClusterLock:
         if self._lock:
             self._lock.release()
         self._lock = None
+
+    def _request(self, *arguments: Any) -> Any:
+        return self._managers(*arguments)  # They may be newer than the lock.
 
 
 def _need_lock(steps: Sequence[Step]) -> bool:

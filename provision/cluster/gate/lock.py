@@ -17,11 +17,12 @@ import socket
 import threading
 import uuid
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from provision.access.swarm import node_name
 from provision.access.view import NoAnswer
 from provision.agent.engine_api import Engine
 from provision.agent.swarm_lock import PREFIX, STEPS
@@ -40,6 +41,8 @@ _OUTAGE = 300.0
 """Seconds for which a waiting command bears errors, because the holder may restart a manager."""
 
 _CLUSTER = f"{PREFIX}cluster"
+
+_PARENT = "PROVISION_PARENT"
 
 _threads: dict[str, int] = {}
 """Maps the token of each lock of this process to the thread that has it."""
@@ -77,7 +80,7 @@ class Lock:
 
         Raises:
             NoAnswer, TaskFailed: no manager with a quorum answers.
-            UsageError: another command is changing the same stack.
+            UsageError: another command is changing the same stack, or waits for this one.
         """
         _threads.setdefault(self._labels["token"], threading.get_ident())
         while True:
@@ -146,6 +149,11 @@ class Lock:
         for elapsed in attempts(math.inf):
             if _has_ended(holder):
                 break
+            if os.environ.get(_PARENT) == f"{holder.get('process')}@{holder.get('host')}":
+                raise UsageError(
+                    f"nothing was changed, because {who} has the lock and waits for this command",
+                    hint="remove this command from the playbook, and run it afterward",
+                )
             if not elapsed:
                 self._progress(f"note: waiting for {who}, which has the lock")
             try:
@@ -171,11 +179,25 @@ class Lock:
 
 
 @contextmanager
+def awaiting_children() -> Iterator[None]:
+    """Make programs that start in the block fail instead of waiting for this process's lock."""
+    previous = os.environ.get(_PARENT)
+    os.environ[_PARENT] = f"{os.getpid()}@{socket.gethostname()}"
+    try:
+        yield
+    finally:
+        del os.environ[_PARENT]
+        if previous:
+            os.environ[_PARENT] = previous
+
+
+@contextmanager
 def stack_locked(
     cluster: Cluster, stack: str, progress: Callable[[str], None]
 ) -> Iterator[tuple[Cluster, Engine]]:
     """Hold a stack's lock, and yield the cluster and a manager as they are after any wait."""
     engine = manager_of(cluster)[1]
+    members = _members(cluster, engine) if cluster.store.imported.exists() else {}
 
     def reconnect() -> None:  # The other command may have removed or replaced nodes.
         nonlocal cluster, engine
@@ -193,7 +215,38 @@ def stack_locked(
     with Lock(call, stack, progress).held() as lock:
         if lock.has_waited:
             reconnect()
+            if members:
+                _follow_members(cluster, members, _members(cluster, engine), progress)
         yield cluster, engine
+
+
+@contextmanager
+def nodes_locked(cluster: Cluster, progress: Callable[[str], None]) -> Iterator[Cluster]:
+    """Keep changes of nodes out if a swarm works, and yield the cluster as it is after any wait."""
+    with ExitStack() as cleanup:
+        with suppress(ProvisionError):
+            cluster, _ = cleanup.enter_context(
+                stack_locked(cluster, secrets.token_hex(8), progress)
+            )
+        yield cluster
+
+
+def _members(cluster: Cluster, engine: Engine) -> dict[str, str]:
+    with engine_errors():
+        return {row["ID"]: node_name(cluster.nodes, row) for row in engine.get("/nodes")}
+
+
+def _follow_members(
+    cluster: Cluster, before: dict[str, str], now: dict[str, str], progress: Callable[[str], None]
+) -> None:
+    """Leave out an imported cluster's former nodes. Only an export has the keys of new ones."""
+    for name in {*before.values()} - {*now.values()}:
+        cluster.endpoints.pop(name, None)
+    if changed := sorted({clean(name) for _, name in before.items() ^ now.items()}):
+        progress(
+            f"warning: these nodes have joined or left meanwhile: {', '.join(changed)}; run "
+            "`provision cluster import` with a new export, so that new nodes get your images"
+        )
 
 
 def _holder(row: Mapping[str, Any]) -> dict[str, str]:

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import threading
 from contextlib import contextmanager
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from provision.cluster import journal
 from provision.cluster.act.steps import Reach, Step
+from provision.cluster.cluster import Cluster
 from provision.cluster.commands import power
 from provision.cluster.gate.executor import execute
-from provision.cluster.gate.lock import EXPIRY
+from provision.cluster.gate.lock import EXPIRY, nodes_locked
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.errors import Unreachable, UsageError
@@ -299,6 +302,41 @@ def test_start_unlocks_the_managers_despite_a_failed_docker(lab, monkeypatch, nu
     warnings, _, error = lab.run("start", 1).partition("error:")
     assert "is masked" in error
     assert ("no key is saved" in warnings) == has_quorum
+
+
+def test_a_child_of_a_playbook_does_not_wait_for_its_parent(lab, monkeypatch):
+    task = """{debug: {msg: "{{ lookup('pipe', 'printenv PROVISION_PARENT > parent') }}"}}"""
+    Path("own.yml").write_text(f"[{{hosts: all, gather_facts: false, tasks: [{task}]}}]")
+    locks = []
+    with lab.at("DELETE /configs", lambda: locks.append(lab.swarm.find("configs", CLUSTER))):
+        lab.run("node upgrade 2 --playbook own.yml")
+    assert "PROVISION_PARENT" not in os.environ
+    monkeypatch.setenv("PROVISION_PARENT", Path("parent").read_text().strip())
+    with held(lab, CLUSTER):
+        lab.deploy(web=WEB)
+    locks[0]["Spec"]["Labels"]["system"] = "one on which the parent still runs"
+    lab.swarm.add("configs", locks[0]["Spec"])
+    assert "waits for this command" in lab.run("deploy rm shop --yes", 2)
+    assert lab.swarm.names("services") == ["shop_web"]
+
+
+def test_an_imported_workspace_leaves_a_node_alone_that_was_removed_meanwhile(lab):
+    def remove():
+        del lab.swarm.rows["nodes"][lab[3].node_id]
+        lab[3].leave()
+
+    lab.store.imported.write_text('{"home": "elsewhere"}')
+    with held(lab, CLUSTER, remove):
+        assert "joined or left meanwhile: lab-node-3;" in lab.deploy(web=WEB)
+    assert not lab.seen("^lab-node-3")
+
+
+@pytest.mark.parametrize("has_leader", [True, False])
+def test_work_on_the_engines_is_locked_but_needs_no_quorum(lab, has_leader):
+    lab.swarm.has_leader = has_leader
+    with nodes_locked(Cluster.open(lab.store.root, "lab"), print):
+        assert bool(lab.swarm.names("configs")) == has_leader
+    assert lab.swarm.names("configs") == []
 
 
 def test_a_nested_command_locks_through_the_outer_one(lab):
