@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import cache
 from typing import Any
 
-from provision.access.view import (
+from provision.access.nodes import (
     CONNECTION_REFUSED,
     TIMED_OUT,
     UNREACHABLE,
@@ -140,7 +140,7 @@ class NodeSessions:
 
 
 class AgentNodes:
-    """Implement ``view.Nodes``. Everything runs as root.
+    """Implement ``nodes.Nodes``. Everything runs as root.
 
     Parameters:
         targets: connection details of each node, by name.

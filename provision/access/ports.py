@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from provision.access.view import Node
+from provision.access.nodes import Node
 
 ENGINE = 2376
 SWARM = 2377

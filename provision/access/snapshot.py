@@ -11,15 +11,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, TypeVar, get_args
 
-from provision.access.view import (
-    Answer,
-    ClusterView,
-    HttpRequest,
-    HttpResponse,
-    NoAnswer,
-    Node,
-    Nodes,
-)
+from provision.access.nodes import Answer, HttpRequest, HttpResponse, Node, Nodes
+from provision.access.view import ClusterView, NoAnswer
 from provision.agent.survey import survey
 
 Result = TypeVar("Result")

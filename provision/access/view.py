@@ -1,4 +1,4 @@
-"""The nodes of a cluster, and the commands and HTTP requests that read them."""
+"""Ask the nodes of a cluster, and turn their failures into findings."""
 
 from __future__ import annotations
 
@@ -7,235 +7,32 @@ import shlex
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, Protocol, Self, TypeVar, TypeVarTuple
+from typing import Any, TypeVar, TypeVarTuple
 
-from provision import deprecation
 from provision.access.consul_tokens import ConsulTokens
-from provision.access.repairs import (
-    BOOTSTRAP,
-    BOOTSTRAP_CONSUL,
-    BOOTSTRAP_SWARM,
-    CONNECT,
-    Repair,
-    by_hand,
+from provision.access.findings import CLUSTER, NO_CONSUL_LEADER, NO_SWARM_LEADER, Finding, NoAnswer
+from provision.access.nodes import (
+    CONNECTION_REFUSED,
+    HTTP_TIMEOUT,
+    TIMED_OUT,
+    UNREACHABLE,
+    Answer,
+    HttpRequest,
+    HttpResponse,
+    Node,
+    Nodes,
 )
 from provision.agent.engine_api import Body, Engine, Query, query_string
-from provision.terminal import clean
 from provision.threads import ThreadPool
+
+__all__ = [
+    "CLUSTER", "CONNECTION_REFUSED", "HTTP_TIMEOUT", "NO_CONSUL_LEADER", "NO_SWARM_LEADER",
+    "TIMED_OUT", "UNREACHABLE", "Answer", "ClusterView", "Finding", "HttpRequest", "HttpResponse",
+    "NoAnswer", "Node", "Nodes",
+]  # fmt: skip
 
 Arguments = TypeVarTuple("Arguments")
 Result = TypeVar("Result")
-
-UNREACHABLE = 255
-"""The exit status of a command on a node that cannot be reached. `ssh` uses the same one."""
-
-TIMED_OUT = "no answer in time"
-CONNECTION_REFUSED = "connection refused"
-
-HTTP_TIMEOUT = 30
-"""Timeout in seconds for one HTTP request. A manager whose swarm has no leader waits 20 s for one
-before it answers even ``/info`` (Docker 20.10), and an emulated VM that runs many checks at once
-can need more than 10 s to list Consul's members. An Engine that rejects an unlock key or a new
-swarm answers within this time. An Engine that accepts them answers only once there is a leader,
-which can take 40 s."""
-
-CLUSTER = "the cluster"
-"""The subject of findings that are not about a single node."""
-
-
-class Answer(NamedTuple):
-    """A finished command on a node."""
-
-    rc: int
-    stdout: str
-    stderr: str
-
-
-class HttpRequest(NamedTuple):
-    """An HTTP request that a node sends to one of its own services.
-
-    Parameters:
-        body: text is sent as it is, other data as JSON.
-        socket: path of the Unix socket to connect to in place of the URL's host.
-        timeout: seconds.
-    """
-
-    url: str
-    method: str = "GET"
-    body: Any = None
-    headers: Mapping[str, str] = {}
-    socket: str | None = None
-    timeout: int = HTTP_TIMEOUT
-
-
-class HttpResponse(NamedTuple):
-    """A service's response.
-
-    Parameters:
-        status: the HTTP status, or 0 if there was no response; ``error`` then says why.
-        unreachable: whether the node itself cannot be reached.
-    """
-
-    status: int
-    body: str = ""
-    error: str = ""
-    unreachable: bool = False
-
-
-class Nodes(Protocol):
-    """Runs commands and sends HTTP requests on nodes, by name. Failures are returned, not raised.
-
-    A command on a node that cannot be reached returns the status 255, with the reason in
-    ``stderr``. Secrets belong in ``stdin`` and headers: everyone on the node can read a command
-    line.
-    """
-
-    def run(self, node: str, command: str, stdin: str = "") -> Answer: ...
-
-    def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
-        """Call a function of ``provision.agent.probe``. ``stdout`` is its result as JSON."""
-        ...
-
-    def request(self, node: str, request: HttpRequest) -> HttpResponse: ...
-
-
-@dataclass(frozen=True, slots=True)
-class Node:
-    """A node as the inventory declares it.
-
-    Parameters:
-        address: the cluster address.
-        swarm: ``manager`` or ``worker``.
-        consul: ``server`` or ``client``; "" in a cluster without Consul.
-        availability: the swarm availability: ``active``, ``pause`` or ``drain``.
-        host_name: the host name by which Swarm knows the node, if it differs from ``name``.
-    """
-
-    name: str
-    address: str
-    swarm: str
-    consul: str
-    availability: str = "active"
-    host_name: str = ""
-
-    @property
-    def roles(self) -> str:
-        """Return the roles as text, such as "manager, consul server"."""
-        return f"{self.swarm}, consul {self.consul}" if self.consul else self.swarm
-
-
-@deprecation.keywords(expected="problem", found="reason")
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """Something that is wrong, as a sentence: "n1 has no Consul leader; run `...`".
-
-    Parameters:
-        node: the node at fault, or CLUSTER.
-        problem: the rest of the sentence, beginning with a verb.
-        reason: an error message or a detail, if there is one.
-        hint: the fix as text. The default describes ``repair`` or ``choices``.
-        unreachable: whether the node cannot be reached at all.
-        repair: the command that fixes it, and needs no decision.
-        choices: what a person can do, if no such command exists.
-        is_final: whether it is certain that waiting does not help.
-        is_cause: whether other repairs fail until this is fixed.
-        is_deliberate: whether somebody has set this on purpose, and the cluster works despite it.
-    """
-
-    node: str
-    problem: str
-    reason: str = ""
-    hint: str = ""
-    unreachable: bool = False
-    repair: Repair | None = None
-    choices: tuple[Repair, ...] = ()
-    is_final: bool = False
-    is_cause: bool = False
-    is_deliberate: bool = False
-
-    @property
-    def expected(self) -> str:
-        deprecation.warn("Finding.expected", "Finding.problem")
-        return self.problem.removeprefix("cannot provide ")
-
-    found = deprecation.attribute("reason")
-
-    def __str__(self) -> str:
-        reason = " ".join(self.reason.split())  # tools print several lines
-        sentence = f"{self.node} {self.problem}" + (f": {reason}" if reason else "")
-        return clean(f"{sentence}; {self.advice}" if self.advice else sentence)
-
-    @property
-    def advice(self) -> str:
-        """Return the fix as text."""
-        if self.hint or not self.choices:
-            return self.hint or (f"run `{self.repair.line}`" if self.repair else "")
-        return f"you have to decide: {'; or '.join(map(str, self.choices))}"
-
-    def with_remedy(self, default: Repair) -> Finding:
-        """Return this finding with a repair or choices. Its own hint counts as a choice."""
-        if self.repair or self.choices:
-            return self
-        if self.unreachable:
-            return replace(self, repair=CONNECT)
-        if default.command and not self.hint:
-            return replace(self, repair=default)
-        hint = self.hint or default.purpose
-        return replace(self, hint=hint, choices=(by_hand(hint),))
-
-
-NO_CONSUL_LEADER = Finding(
-    CLUSTER,
-    "has no Consul leader",
-    "most of its servers must be running",
-    "run `provision bootstrap consul` to start them, or `provision recover consul` if most are "
-    "permanently lost",
-    repair=BOOTSTRAP_CONSUL,
-)
-NO_SWARM_LEADER = Finding(
-    CLUSTER,
-    "has no swarm leader",
-    "most of its managers must be running",
-    "run `provision bootstrap swarm` to start them, or `provision recover swarm` if most are "
-    "permanently lost",
-    repair=BOOTSTRAP_SWARM,
-)
-
-_NO_LEADER = {
-    "No cluster leader": NO_CONSUL_LEADER,
-    "The swarm does not have a leader": NO_SWARM_LEADER,
-}
-"""Findings for errors of Consul and Docker that make every request fail."""
-
-
-class NoAnswer(Exception):
-    """A command or request on a node failed, or the node cannot be reached.
-
-    Attributes:
-        status: the HTTP status of the response; 0 if there was none.
-    """
-
-    status = 0
-
-    def __init__(self, finding: Finding) -> None:
-        super().__init__(str(finding))
-        self.finding = finding
-
-    @classmethod
-    def for_action(cls, action: str, node: Node, reason: str, *, unreachable: bool = False) -> Self:
-        """Return the exception for an action that failed.
-
-        Parameters:
-            action: such as "list the swarm's nodes".
-        """
-        for text, finding in _NO_LEADER.items():
-            if text in reason:
-                return cls(finding)
-        problem = "cannot be reached" if unreachable else f"cannot {action}"
-        if reason == CONNECTION_REFUSED and not unreachable:
-            hint = "run `provision bootstrap` to start the service"
-            return cls(Finding(node.name, problem, reason, hint, repair=BOOTSTRAP))
-        return cls(Finding(node.name, problem, reason, unreachable=unreachable))
 
 
 @dataclass(frozen=True)

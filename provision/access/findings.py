@@ -1,0 +1,135 @@
+"""Describe what is wrong with a node or a cluster, and how to repair it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Self
+
+from provision import deprecation
+from provision.access.nodes import CONNECTION_REFUSED, Node
+from provision.access.repairs import (
+    BOOTSTRAP,
+    BOOTSTRAP_CONSUL,
+    BOOTSTRAP_SWARM,
+    CONNECT,
+    Repair,
+    by_hand,
+)
+from provision.terminal import clean
+
+CLUSTER = "the cluster"
+"""The subject of findings that are not about a single node."""
+
+
+@deprecation.keywords(expected="problem", found="reason")
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """Something that is wrong, as a sentence: "n1 has no Consul leader; run `...`".
+
+    Parameters:
+        node: the node at fault, or CLUSTER.
+        problem: the rest of the sentence, beginning with a verb.
+        reason: an error message or a detail, if there is one.
+        hint: the fix as text. The default describes ``repair`` or ``choices``.
+        unreachable: whether the node cannot be reached at all.
+        repair: the command that fixes it, and needs no decision.
+        choices: what a person can do, if no such command exists.
+        is_final: whether it is certain that waiting does not help.
+        is_cause: whether other repairs fail until this is fixed.
+        is_deliberate: whether somebody has set this on purpose, and the cluster works despite it.
+    """
+
+    node: str
+    problem: str
+    reason: str = ""
+    hint: str = ""
+    unreachable: bool = False
+    repair: Repair | None = None
+    choices: tuple[Repair, ...] = ()
+    is_final: bool = False
+    is_cause: bool = False
+    is_deliberate: bool = False
+
+    @property
+    def expected(self) -> str:
+        deprecation.warn("Finding.expected", "Finding.problem")
+        return self.problem.removeprefix("cannot provide ")
+
+    found = deprecation.attribute("reason")
+
+    def __str__(self) -> str:
+        reason = " ".join(self.reason.split())  # tools print several lines
+        sentence = f"{self.node} {self.problem}" + (f": {reason}" if reason else "")
+        return clean(f"{sentence}; {self.advice}" if self.advice else sentence)
+
+    @property
+    def advice(self) -> str:
+        """Return the fix as text."""
+        if self.hint or not self.choices:
+            return self.hint or (f"run `{self.repair.line}`" if self.repair else "")
+        return f"you have to decide: {'; or '.join(map(str, self.choices))}"
+
+    def with_remedy(self, default: Repair) -> Finding:
+        """Return this finding with a repair or choices. Its own hint counts as a choice."""
+        if self.repair or self.choices:
+            return self
+        if self.unreachable:
+            return replace(self, repair=CONNECT)
+        if default.command and not self.hint:
+            return replace(self, repair=default)
+        hint = self.hint or default.purpose
+        return replace(self, hint=hint, choices=(by_hand(hint),))
+
+
+NO_CONSUL_LEADER = Finding(
+    CLUSTER,
+    "has no Consul leader",
+    "most of its servers must be running",
+    "run `provision bootstrap consul` to start them, or `provision recover consul` if most are "
+    "permanently lost",
+    repair=BOOTSTRAP_CONSUL,
+)
+NO_SWARM_LEADER = Finding(
+    CLUSTER,
+    "has no swarm leader",
+    "most of its managers must be running",
+    "run `provision bootstrap swarm` to start them, or `provision recover swarm` if most are "
+    "permanently lost",
+    repair=BOOTSTRAP_SWARM,
+)
+
+_NO_LEADER = {
+    "No cluster leader": NO_CONSUL_LEADER,
+    "The swarm does not have a leader": NO_SWARM_LEADER,
+}
+"""Findings for errors of Consul and Docker that make every request fail."""
+
+
+class NoAnswer(Exception):
+    """A command or request on a node failed, or the node cannot be reached.
+
+    Attributes:
+        status: the HTTP status of the response; 0 if there was none.
+    """
+
+    status = 0
+
+    def __init__(self, finding: Finding) -> None:
+        super().__init__(str(finding))
+        self.finding = finding
+
+    @classmethod
+    def for_action(cls, action: str, node: Node, reason: str, *, unreachable: bool = False) -> Self:
+        """Return the exception for an action that failed.
+
+        Parameters:
+            action: such as "list the swarm's nodes".
+        """
+        for text, finding in _NO_LEADER.items():
+            if text in reason:
+                return cls(finding)
+        problem = "cannot be reached" if unreachable else f"cannot {action}"
+        if reason == CONNECTION_REFUSED and not unreachable:
+            hint = "run `provision bootstrap` to start the service"
+            return cls(Finding(node.name, problem, reason, hint, repair=BOOTSTRAP))
+        return cls(Finding(node.name, problem, reason, unreachable=unreachable))
