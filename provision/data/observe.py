@@ -14,31 +14,21 @@ from provision.access import homes
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView, Node
 from provision.agent.data import STACK_FOLDERS
-from provision.agent.docker.images import content_of, find_image
 from provision.agent.docker.registries import registry_of
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.survey.stored import ANONYMOUS
 from provision.agent.task import ModuleFailed
 from provision.cluster.connections.engines import engine_of
-from provision.cluster.images.source import registry_digest
 from provision.cluster.operation import Operation
 from provision.data.inventory.images import references
 from provision.data.inventory.mounts import can_be_saved
-from provision.data.snapshot import (
-    ANONYMOUS,
-    INCLUDE,
-    Container,
-    Image,
-    Mount,
-    Snapshot,
-    declared_mounts,
-    included_targets,
-    source_of,
-)
+from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts, included_targets, source_of
 from provision.errors import ProvisionError
-from provision.stacks.observe import DENIED, REGISTRY_TIMEOUT
+from provision.stacks.observe import DENIED, REGISTRY_TIMEOUT, read_container, read_images
 from provision.stacks.planning.volumes import holds_data, kept_name
 from provision.stacks.releases import Releases
-from provision.stacks.specs import Row, is_within, mounts, put_mount, repository, stack_of
+from provision.stacks.snapshot import Container, Image, Mount
+from provision.stacks.specs import is_within, mounts, put_mount, repository, stack_of
 from provision.stacks.steps.data import KeepVolume
 from provision.threads import ThreadPool
 
@@ -74,8 +64,11 @@ def observe(operation: Operation) -> Snapshot:
             rows = engine.get("/volumes").get("Volumes") or ()
             names = {row["Name"]: source_of(row["Name"], row.get("Options")) for row in rows}
             volumes[node.name] = {names[row["Name"]]: row.get("Labels") or {} for row in rows}
-            listed = engine.get("/containers/json", {"all": True})
-            containers.extend(own := [_container(node.name, row, names) for row in listed])
+            own = [
+                read_container(node.name, row, lambda name: names.get(name, source_of(name, None)))
+                for row in engine.get("/containers/json", {"all": True})
+            ]
+            containers.extend(own)
             sources = known | {mount.source for c in own for mount in c.mounts}
             sources |= {name for name in names.values() if not ANONYMOUS.fullmatch(name)}
             sources |= set(_stack_folders(view, node, sources))
@@ -87,27 +80,6 @@ def observe(operation: Operation) -> Snapshot:
     containers.sort(key=lambda container: (container.name, container.node))
     copies = {node: copies[node] for node in swarm.nodes if node in copies}
     return _with_names(replace(swarm, containers=containers, volumes=volumes, copies=copies))
-
-
-def _container(node: str, row: Row, sources: dict[str, str]) -> Container:
-    return Container(
-        row["Id"],
-        min(row.get("Names") or [""], key=len).lstrip("/"),
-        node,
-        row["State"] in ("running", "paused", "restarting"),
-        row.get("Labels") or {},
-        [
-            Mount(
-                sources.get(m["Name"], m["Name"])
-                if m.get("Name")
-                else source_of(m["Source"], None),
-                posixpath.normpath(m["Destination"]),
-                m["RW"],
-            )
-            for m in row.get("Mounts") or ()
-            if m["Type"] in ("volume", "bind")
-        ],
-    )
 
 
 def _stack_folders(view: ClusterView, node: Node, known: Collection[str]) -> Iterator[str]:
@@ -186,11 +158,7 @@ def with_images(operation: Operation, snapshot: Snapshot) -> Snapshot:
         with suppress(ProvisionError, ModuleFailed):
             engine = engine_of(operation.cluster, node)
             with engine.keep_alive():
-                return {
-                    name: Image(row["Id"], content_of(row), registry_digest(engine, name))
-                    for name in wanted
-                    if (row := find_image(engine, name))
-                }
+                return read_images(engine, wanted)
         return None
 
     nodes = list(snapshot.copies) if wanted else []

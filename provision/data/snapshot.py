@@ -15,45 +15,13 @@ from functools import cached_property
 from provision.access import homes
 from provision.access.homes import Copies, Copy, Home, Layout
 from provision.agent.docker.service_state import Health, assess
-from provision.agent.survey.stored import SERVICE_LABEL
+from provision.stacks.snapshot import Container, Mount
+from provision.stacks.snapshot import Image as Image  # noqa: PLC0414
 from provision.stacks.specs import Row, is_within, mounts
 from provision.stacks.steps.data import KeepVolume
 
 INCLUDE = "provision.backup"
 """The label with further targets to save. On a volume, its value is ``true``."""
-
-ANONYMOUS = re.compile("[0-9a-f]{64}")
-
-
-@dataclass(frozen=True, slots=True)
-class Mount:
-    source: str
-    target: str
-    writes: bool
-
-
-@dataclass(frozen=True, slots=True)
-class Container:
-    id: str
-    name: str
-    node: str
-    is_running: bool
-    labels: Mapping[str, str]
-    mounts: Sequence[Mount]
-
-    @property
-    def service(self) -> str:
-        """Return the name of its service, or "" for a plain container."""
-        return self.labels.get(SERVICE_LABEL, "")
-
-
-@dataclass(frozen=True, slots=True)
-class Image:
-    """An image on one node. ``digest`` is the one in its registry, or "" for a local image."""
-
-    id: str
-    content: str
-    digest: str
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 import tarfile
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import closing, suppress
 from dataclasses import replace
 from http.client import HTTPException
@@ -36,6 +36,7 @@ from provision.stacks.snapshot import (
     AskRegistry,
     Container,
     Image,
+    Mount,
     Question,
     Resolved,
     Snapshot,
@@ -113,11 +114,12 @@ def _with_containers(nodes: Nodes, swarm: Snapshot) -> Snapshot:
         managers=[n.name for n in nodes.cluster.nodes if n.swarm == "manager" and n.name in rows],
         containerd=[n for n in rows if "io.containerd" in str(rows[n][0].get("DriverStatus"))],
         silent=[name for name in nodes.cluster.endpoints if name not in rows],
-        containers=[_container(node, row) for node in rows for row in rows[node][1]],
+        containers=[read_container(node, row) for node in rows for row in rows[node][1]],
     )
 
 
-def _container(node: str, row: Row) -> Container:
+def read_container(node: str, row: Row, source: Callable[[str], str] = str) -> Container:
+    """Read a row of ``/containers/json``. ``source`` translates each volume's name and path."""
     labels = row.get("Labels") or {}
     return Container(
         row["Id"],
@@ -128,18 +130,21 @@ def _container(node: str, row: Row) -> Container:
         row["State"] not in ("exited", "created", "dead", "removing"),
         row["Image"],
         row["ImageID"],
-        {
-            posixpath.normpath(mount["Destination"]): mount.get("Name") or mount["Source"]
-            for mount in row.get("Mounts") or ()
-            if mount["RW"] and mount["Type"] in ("volume", "bind")
-        },
+        labels,
+        [
+            Mount(
+                source(m.get("Name") or m["Source"]), posixpath.normpath(m["Destination"]), m["RW"]
+            )
+            for m in row.get("Mounts") or ()
+            if m["Type"] in ("volume", "bind")
+        ],
     )
 
 
 def _image(row: dict[str, Any], digest: str = "") -> Image:
     config = row.get("Config") or {}
     volumes = sorted(posixpath.normpath(f"/{v.lstrip('/')}") for v in config.get("Volumes") or ())
-    return Image(content_of(row), digest, volumes, config.get("Cmd") or ())
+    return Image(row["Id"], content_of(row), digest, volumes, config.get("Cmd") or ())
 
 
 def _digest_in(row: Row, name: str) -> str:
@@ -147,15 +152,17 @@ def _digest_in(row: Row, name: str) -> str:
     return min(own, default="").partition("@")[2]
 
 
-def _images(nodes: Nodes, names: Collection[str]) -> dict[str, dict[str, Image]]:
-    def read(engine: Engine) -> dict[str, Image]:
-        return {
-            name: _image(row, registry_digest(engine, name) if row.get("RepoDigests") else "")
-            for name in names
-            if (row := find_image(engine, name))
-        }
+def read_images(engine: Engine, names: Iterable[str]) -> dict[str, Image]:
+    """Return those of the images that an Engine has."""
+    return {
+        name: _image(row, registry_digest(engine, name) if row.get("RepoDigests") else "")
+        for name in names
+        if (row := find_image(engine, name))
+    }
 
-    found = nodes.ask_engines(read) if names else {}
+
+def _images(nodes: Nodes, names: Collection[str]) -> dict[str, dict[str, Image]]:
+    found = nodes.ask_engines(lambda engine: read_images(engine, names)) if names else {}
     return {name: {n: own[name] for n, own in found.items() if name in own} for name in names}
 
 

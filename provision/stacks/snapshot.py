@@ -24,6 +24,7 @@ class Image:
         volumes, command: its ``VOLUME``s and its ``CMD``.
     """
 
+    id: str = field(compare=False)
     content: str
     digest: str = ""
     volumes: Sequence[str] = ()
@@ -31,13 +32,15 @@ class Image:
 
 
 @dataclass(frozen=True, slots=True)
-class Container:
-    """A container, running or not.
+class Mount:
+    source: str
+    target: str
+    writes: bool
 
-    Parameters:
-        service, stack: "" for a plain container.
-        sources: the volumes and paths that it can write to, by their targets.
-    """
+
+@dataclass(frozen=True, slots=True)
+class Container:
+    """A container, running or not. ``service`` and ``stack`` are "" for a plain container."""
 
     id: str
     name: str
@@ -47,7 +50,13 @@ class Container:
     is_running: bool
     image_name: str
     image_id: str
-    sources: Mapping[str, str]
+    labels: Mapping[str, str]
+    mounts: Sequence[Mount]
+
+    @property
+    def sources(self) -> dict[str, str]:
+        """Return the volumes and paths that it can write to, by their targets."""
+        return {mount.target: mount.source for mount in self.mounts if mount.writes}
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,6 +13,7 @@ from typing import Any, Dict, List, Mapping
 DEFAULT_ROOT = "/var/lib/docker"
 METRICS = "/var/lib/prometheus/metrics2"
 SERVICE_LABEL = "com.docker.swarm.service.name"
+ANONYMOUS = re.compile("[0-9a-f]{64}")  # the name that Docker generates for a volume
 REMOTE_TYPES = ("nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "fuse.glusterfs", "tmpfs")
 """File systems that keep nothing on the node's disks."""
 

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from posixpath import normpath
 
-from provision.agent.survey.stored import METRICS, may_hold_data
+from provision.agent.survey.stored import ANONYMOUS, METRICS, may_hold_data
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.interruption import of_containers, running_on
 from provision.cluster.survey.model import Service, Survey, Volume
 from provision.errors import UsageError
 from provision.terminal import clean
-
-_ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,7 +115,7 @@ def of_temporary_containers(survey: Survey, name: str) -> list[Effect]:
 
 def is_anonymous(volume: Volume) -> bool:
     """Return whether Docker has generated the name of a volume."""
-    return bool(_ANONYMOUS.fullmatch(volume.name))
+    return bool(ANONYMOUS.fullmatch(volume.name))
 
 
 def volumes_on(survey: Survey, name: str) -> list[Volume]:

@@ -10,17 +10,11 @@ from dataclasses import dataclass
 from provision.access import homes
 from provision.agent.data import STACK_FOLDERS
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.survey.stored import is_of_the_host, may_hold_data
+from provision.agent.survey.stored import ANONYMOUS, is_of_the_host, may_hold_data
 from provision.cluster.placement.rules import allowed
 from provision.data.contents import Item, Result, kind_of
-from provision.data.snapshot import (
-    ANONYMOUS,
-    INCLUDE,
-    Mount,
-    Snapshot,
-    declared_mounts,
-    included_targets,
-)
+from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts, included_targets
+from provision.stacks.snapshot import Mount
 from provision.stacks.specs import Row
 
 READ_ONLY = "read-only"
