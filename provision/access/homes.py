@@ -17,7 +17,7 @@ from datetime import UTC, datetime
 from typing import Any, Self
 
 from provision.access import repairs
-from provision.access.swarm import answering_manager, node_name
+from provision.access.swarm import answering_manager, container_of, node_name
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.data import UNREADABLE, examine
 from provision.agent.engine_api import Engine
@@ -266,9 +266,7 @@ class Layout:
 
     def node_of_latest(self, tasks: Sequence[Spec]) -> str:
         """Return the node that has the newest container of some tasks, or ""."""
-        started = [
-            t for t in tasks if (t["Status"].get("ContainerStatus") or {}).get("ContainerID")
-        ]
+        started = [t for t in tasks if container_of(t)]
         identity = max(started, key=lambda task: task["CreatedAt"])["NodeID"] if started else ""
         return next((name for name, row in self.entries if row["ID"] == identity), "")
 

@@ -8,11 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
+from provision.agent.survey.tasks import ENDED_STATES as ENDED_STATES  # noqa: PLC0414
 from provision.errors import UsageError
-
-ENDED_STATES = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
-"""The states of tasks that are no longer running:
-https://docs.docker.com/engine/swarm/how-swarm-mode-works/swarm-task-states/"""
 
 _UNAVAILABLE_REASONS = {
     "inactive": "is not in a swarm (`provision bootstrap swarm`)",
@@ -33,6 +30,7 @@ class Member:
         engine: the version of the Docker Engine.
         authority: the CA certificate that the node trusts, in PEM, or "" if it is unknown.
         host_name: the name that the swarm and its placement constraints use.
+        message: Docker's explanation of the state.
     """
 
     id: str
@@ -46,6 +44,7 @@ class Member:
     engine: str
     authority: str
     host_name: str = ""
+    message: str = ""
 
     @property
     def manager(self) -> bool:
@@ -79,10 +78,14 @@ def renamed(node: Node, host_name: str) -> Finding | None:
     return Finding(node.name, f"has the host name {host_name}", hint=hint)
 
 
+def info_of(view: ClusterView, node: Node) -> dict[str, Any]:
+    """Return the ``/info`` of a node's Engine. Raises NoAnswer."""
+    return dict(view.engine(node, "ask its Docker Engine").get("/info"))
+
+
 def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:
     """Return the ``Swarm`` part of a node's ``/info``. Raises NoAnswer."""
-    info = view.engine(node, "ask its Docker Engine").get("/info")
-    return dict(info.get("Swarm") or {})
+    return dict(info_of(view, node).get("Swarm") or {})
 
 
 def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node:
@@ -162,6 +165,11 @@ def active(all_tasks: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     return [task for task in all_tasks if task["Status"]["State"] not in ENDED_STATES]
 
 
+def container_of(task: Mapping[str, Any]) -> str:
+    """Return the ID of a task's container, or "" if it has none."""
+    return (task["Status"].get("ContainerStatus") or {}).get("ContainerID") or ""
+
+
 def host_name_of(row: Mapping[str, Any]) -> str:
     return str((row.get("Description") or {}).get("Hostname", ""))
 
@@ -181,4 +189,5 @@ def _member(name: str, row: Mapping[str, Any]) -> Member:
         engine=str((description.get("Engine") or {}).get("EngineVersion", "")),
         authority=str((description.get("TLSInfo") or {}).get("TrustRoot", "")),
         host_name=host_name_of(row),
+        message=row["Status"].get("Message") or "",
     )

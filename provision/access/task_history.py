@@ -9,7 +9,7 @@ from datetime import datetime
 from itertools import pairwise, takewhile
 from typing import Any
 
-from provision.access.swarm import answering_manager, members
+from provision.access.swarm import answering_manager, container_of, info_of, members
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent import health
 
@@ -28,10 +28,10 @@ def seconds(text: str) -> float:
 
 def was_stopped(view: ClusterView, task: Task) -> bool | None:
     """Return whether a task has exited with 0 only because it was told to; None if unknown."""
-    container = (task["Status"].get("ContainerStatus") or {}).get("ContainerID")
+    container = container_of(task)
     with suppress(NoAnswer):
         if container and task["Status"]["State"] == "complete" and (node := node_of(view, task)):
-            root = view.engine(node, "ask its Docker Engine").get("/info")["DockerRootDir"]
+            root = info_of(view, node)["DockerRootDir"]
             arguments = root, container, seconds(task["Status"]["Timestamp"])
             answer = view.call(node, health.was_stopped, *arguments, action="read a task")
             return None if answer is None else bool(answer)

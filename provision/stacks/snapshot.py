@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import Any
 
 from provision.access.homes import Copies, Layout
+from provision.access.swarm import container_of
 from provision.agent.docker.service_state import Health, assess
 from provision.compose.conflicts import SwarmObjects
 from provision.stacks.releases import Releases
@@ -169,7 +170,7 @@ class Snapshot:
         if running := [c for c in own.values() if c.is_running]:
             return sorted(running, key=lambda c: c.name)
         ids = (
-            (task["Status"].get("ContainerStatus") or {}).get("ContainerID")
+            container_of(task)
             for task in self.tasks_of(service)
             if task["Status"]["State"] in ("running", "complete", "failed", "shutdown", "rejected")
         )

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Mapping
 
-_ENDED = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
+ENDED_STATES = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
+"""The states of tasks that are no longer running:
+https://docs.docker.com/engine/swarm/how-swarm-mode-works/swarm-task-states/"""
 
 
 def summaries(tasks: List[Any], services: List[Any]) -> List[Dict[str, Any]]:
@@ -16,7 +18,7 @@ def summaries(tasks: List[Any], services: List[Any]) -> List[Dict[str, Any]]:
         if task.get("NodeID")
         and task["ServiceID"] in specs
         and task["DesiredState"] not in ("shutdown", "remove")
-        and task["Status"]["State"] not in _ENDED
+        and task["Status"]["State"] not in ENDED_STATES
     ]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from provision.access import repairs
+from provision.access import ports, repairs
 from provision.access.repairs import BOOTSTRAP_CONSUL
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent import probe
@@ -13,7 +13,7 @@ from provision.verify.checks import consul_api as api
 from provision.verify.checks.base import Check, check
 from provision.verify.checks.tls import WARN_DAYS, connect, expiry
 
-RPC_PORT = 8300
+RPC_PORT = ports.CONSUL_RPC
 
 _RENEW = repairs.provision("consul rotate certs", to="renew Consul's certificates")
 

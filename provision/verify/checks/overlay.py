@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from provision.access.ports import SWARM
 from provision.access.repairs import READ_LOGS
-from provision.access.swarm import answering_manager, node_name, node_rows
+from provision.access.swarm import answering_manager, members
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks import network
 from provision.verify.checks.base import Check, check
@@ -56,10 +56,10 @@ def overlay(view: ClusterView) -> Iterator[Finding]:
 def _without_idle(view: ClusterView, manager: Node) -> ClusterView:
     """Return a view that expects no task on nodes that somebody has drained or paused by hand."""
     try:
-        specs = {node_name(view.nodes, r): r.get("Spec", {}) for r in node_rows(view, manager)}
+        states = {member.name: member.availability for member in members(view, manager)}
     except NoAnswer:  # The managers may be electing a leader.
         return view
-    idle = {name for name, spec in specs.items() if spec.get("Availability") in ("drain", "pause")}
+    idle = {name for name, availability in states.items() if availability in ("drain", "pause")}
     nodes = [replace(n, availability="pause") if n.name in idle else n for n in view.nodes]
     return replace(view, nodes=nodes)
 

@@ -11,9 +11,11 @@ from typing import Any
 from provision.access import repairs
 from provision.access.repairs import BOOTSTRAP_SWARM, READ_LOGS, UNLOCK
 from provision.access.swarm import (
+    Member,
     answering_manager,
+    info_of,
+    members,
     name_of_host,
-    node_name,
     node_rows,
     renamed,
     swarm_of,
@@ -83,9 +85,7 @@ def _outside(node: Node, swarm: dict[str, Any], otherwise: str) -> Finding:
     repair=BOOTSTRAP_SWARM,
 )
 def identity(view: ClusterView) -> Iterator[Finding]:
-    infos, failures = view.ask_each(
-        view.nodes, lambda node: view.engine(node, "ask its Docker Engine").get("/info")
-    )
+    infos, failures = view.ask_each(view.nodes, lambda node: info_of(view, node))
     yield from failures
     swarms = {node: info.get("Swarm") or {} for node, info in infos.items()}
     node_ids = {node.name: swarm.get("NodeID") or "" for node, swarm in swarms.items()}
@@ -99,15 +99,15 @@ def identity(view: ClusterView) -> Iterator[Finding]:
         yield Finding(
             CLUSTER, "consists of several swarms", reason, choices=(_SEPARATE,), is_cause=True
         )
-    rows_by_id = {row["ID"]: row for row in node_rows(view, answering_manager(view))}
+    names = {member.id: member.name for member in members(view, answering_manager(view))}
     misnamed = set()
     for node, info in infos.items():
-        if node_ids[node.name] not in rows_by_id:
+        if node_ids[node.name] not in names:
             yield _outside(node, swarms[node], "is unknown to the swarm's managers")
         if finding := renamed(node, info["Name"]):
             misnamed.add(name_of_host(view.nodes, info["Name"]))
             yield finding
-    entries = Counter(node_name(view.nodes, row) for row in rows_by_id.values())
+    entries = Counter(names.values())
     for name, count in entries.items():
         if count > 1 and name and name not in misnamed:
             hint = "run `provision bootstrap swarm` to remove entries of lost nodes"
@@ -116,8 +116,8 @@ def identity(view: ClusterView) -> Iterator[Finding]:
             )
     # Nodes that are unreachable, locked or not in the swarm have no ID, and already have findings.
     unidentified = {node.name for node in view.nodes if not node_ids.get(node.name)}
-    for node_id in sorted(rows_by_id.keys() - set(node_ids.values())):
-        if not (name := node_name(view.nodes, rows_by_id[node_id])):
+    for node_id in sorted(names.keys() - set(node_ids.values())):
+        if not (name := names[node_id]):
             yield Finding(f"member {node_id}", "has never finished its join")
         elif name not in unidentified and name not in node_ids:
             choices = (
@@ -136,13 +136,13 @@ def nodes(view: ClusterView) -> Iterator[Finding]:
     leader_by_manager: dict[str, str] = {}
 
     def check_node(manager: Node) -> Iterator[Finding]:
-        rows = {node_name(view.nodes, row): row for row in node_rows(view, manager)}
+        listed = {member.name: member for member in members(view, manager)}
         for node in view.nodes:
-            if node.name in rows:
-                yield from _node_findings(node, rows[node.name])
+            if node.name in listed:
+                yield from _node_findings(node, listed[node.name])
             else:
                 yield Finding(node.name, "is not in the swarm")
-        leaders = [name for name, row in rows.items() if _manager_status(row).get("Leader")]
+        leaders = [name for name, member in listed.items() if member.leader]
         if len(leaders) != 1:
             number = "several swarm leaders" if leaders else "no swarm leader"
             yield Finding(manager.name, f"has {number}", ", ".join(leaders))
@@ -157,19 +157,16 @@ def nodes(view: ClusterView) -> Iterator[Finding]:
         yield Finding(CLUSTER, "has several swarm leaders", reason, _TWO_SWARMS_HINT)
 
 
-def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
-    state = row["Status"]["State"]
-    if state != "ready":
-        reason = row["Status"].get("Message") or ""
-        yield Finding(node.name, f"is {state} in the swarm", reason)
-    availability = row["Spec"].get("Availability")
+def _node_findings(node: Node, member: Member) -> Iterator[Finding]:
+    if member.state != "ready":
+        yield Finding(node.name, f"is {member.state} in the swarm", member.message)
+    availability = member.availability
     if availability != node.availability:
         problem = f"has the availability '{availability}' instead of '{node.availability}'"
-        labels = row["Spec"].get("Labels") or {}
-        if RESTART_LABEL in labels or HOLD_LABEL in labels:
+        if RESTART_LABEL in member.labels or HOLD_LABEL in member.labels:
             reason = "a restart of Docker is unfinished"
             yield Finding(node.name, problem, reason, _RESTART_HINT, repair=BOOTSTRAP_SWARM)
-        elif UPGRADE_LABEL in labels:
+        elif UPGRADE_LABEL in member.labels:
             choices = (
                 repairs.provision("swarm upgrade", to="finish it"),
                 _set(node, node.availability, "end that"),
@@ -178,10 +175,9 @@ def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
         else:
             choices = _set(node, node.availability, "end that"), _set(node, availability, "keep it")
             yield Finding(node.name, problem, choices=choices, is_final=True, is_deliberate=True)
-    role = row["Spec"]["Role"]
-    if role != node.swarm:
-        yield Finding(node.name, f"is a {role} instead of a {node.swarm}")
-    elif node.swarm == "manager" and _manager_status(row).get("Reachability") != "reachable":
+    if member.role != node.swarm:
+        yield Finding(node.name, f"is a {member.role} instead of a {node.swarm}")
+    elif node.swarm == "manager" and member.reachability != "reachable":
         yield Finding(node.name, "is not reachable as a manager")
 
 
@@ -287,12 +283,7 @@ SERVICES = "services"
 
 def ready_nodes(view: ClusterView, manager: Node) -> set[str]:
     """Return the names of the nodes that a manager lists as ready. Raises NoAnswer."""
-    rows = node_rows(view, manager)
-    return {node_name(view.nodes, row) for row in rows if row["Status"]["State"] == "ready"}
-
-
-def _manager_status(row: dict[str, Any]) -> dict[str, Any]:
-    return dict(row.get("ManagerStatus") or {})
+    return {member.name for member in members(view, manager) if member.state == "ready"}
 
 
 CHECKS: tuple[Check, ...] = (active, identity, nodes, write, network)

@@ -6,13 +6,14 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 from typing import Any
 
-from provision.access import repairs
+from provision.access import ports, repairs
+from provision.access.swarm import info_of
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent import probe
 from provision.resources import resource
 from provision.verify.checks.base import Check, check
 
-ENGINE_PORT = 2376
+ENGINE_PORT = ports.ENGINE
 
 _PORT_SETTING = "/etc/systemd/system/docker.socket.d/tls.conf"
 
@@ -111,7 +112,7 @@ def renewal(view: ClusterView) -> Iterator[Finding]:
 
 
 def _renewal(view: ClusterView, node: Node) -> Iterator[Finding]:
-    info = view.engine(node, "ask its Docker Engine").get("/info")
+    info = info_of(view, node)
     if not (info.get("Swarm") or {}).get("NodeID"):
         return
     file = f"{info['DockerRootDir']}/swarm/certificates/swarm-node.crt"

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from provision.access.swarm import answering_manager, name_of_host, node_name, node_rows
+from provision.access.swarm import answering_manager, members, name_of_host
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
 from provision.verify.checks.peers import peers
@@ -139,12 +139,11 @@ class Workload:
         progress of the latest task.
         """
         try:
-            nodes = node_rows(view, manager)
+            names = {member.id: member.name for member in members(view, manager)}
             query = {"filters": {"service": [self.name]}}
             tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
         except NoAnswer:
             return {}
-        names = {node["ID"]: node_name(view.nodes, node) for node in nodes}
         errors: dict[str, str] = {}
         tasks.sort(key=lambda task: (bool(task["Status"].get("Err")), str(task["CreatedAt"])))
         for task in reversed(tasks):
@@ -162,8 +161,7 @@ class Workload:
 
     def tasks(self, view: ClusterView, manager: Node) -> dict[str, Task]:
         """Return a running task of each node that has one, by node name. Raises NoAnswer."""
-        nodes = node_rows(view, manager)
-        names = {row["ID"]: node_name(view.nodes, row) for row in nodes}
+        names = {member.id: member.name for member in members(view, manager)}
         query = {"filters": {"service": [self.name], "desired-state": ["running"]}}
         return {
             names[task["NodeID"]]: Task(
