@@ -11,14 +11,8 @@ from dataclasses import replace
 from functools import cache
 from typing import Any
 
-from provision.access.nodes import (
-    CONNECTION_REFUSED,
-    TIMED_OUT,
-    UNREACHABLE,
-    Answer,
-    HttpRequest,
-    HttpResponse,
-)
+from provision.access.nodes import UNREACHABLE, Answer, HttpRequest, HttpResponse
+from provision.agent.http_request import TIMED_OUT
 from provision.errors import (
     LoginRefused,
     PasswordMissing,
@@ -208,6 +202,7 @@ class AgentNodes:
             "headers": dict(request.headers),
             "unix_socket": request.socket,
             "timeout": request.timeout,
+            "status_code": [200, -1],  # With -1, the result has the cause of a missing response.
             "return_content": True,
             "follow_redirects": "none",
             "use_proxy": False,
@@ -221,7 +216,8 @@ class AgentNodes:
         status = result.get("status")
         if isinstance(status, int) and status > 0:
             return HttpResponse(status, str(result.get("content", "")))
-        return HttpResponse(0, error=_reason(str(result.get("msg", ""))))
+        cause = TIMED_OUT if "timedout" in result else result.get("cause")
+        return HttpResponse(0, error=str(cause or result.get("msg", "")))
 
     def _call(
         self,
@@ -285,18 +281,3 @@ def _refusal(error: TaskFailed, node: str, become: Become) -> PasswordRefused | 
     else:
         return None
     return PasswordRefused(error.message, host=node, hint=hint)
-
-
-def _reason(message: str) -> str:
-    """Return why there was no HTTP response, based on the message of the ``uri`` module."""
-    reason = message.partition("Request failed: ")[2] or message
-    return next((words for part, words in _REASONS.items() if part in reason), reason)
-
-
-_REASONS = {
-    "no answer within": TIMED_OUT,
-    "Timed out after": TIMED_OUT,
-    "Connection refused": CONNECTION_REFUSED,
-    "No such file or directory": CONNECTION_REFUSED,  # the socket of a service that does not run
-    "closed connection without response": "it closes the connection without an answer",
-}

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Self
 
 from provision import deprecation
-from provision.access.nodes import CONNECTION_REFUSED, Node
+from provision.access.nodes import Node
 from provision.access.repairs import (
     BOOTSTRAP,
     BOOTSTRAP_CONSUL,
@@ -15,6 +15,7 @@ from provision.access.repairs import (
     Repair,
     by_hand,
 )
+from provision.agent.http_request import CONNECTION_REFUSED
 from provision.terminal import clean
 
 CLUSTER = "the cluster"

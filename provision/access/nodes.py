@@ -9,9 +9,6 @@ from typing import Any, NamedTuple, Protocol
 UNREACHABLE = 255
 """The exit status of a command on a node that cannot be reached. `ssh` uses the same one."""
 
-TIMED_OUT = "no answer in time"
-CONNECTION_REFUSED = "connection refused"
-
 HTTP_TIMEOUT = 30
 """Timeout in seconds for one HTTP request. A manager whose swarm has no leader waits 20 s for one
 before it answers even ``/info`` (Docker 20.10), and an emulated VM that runs many checks at once

@@ -12,9 +12,7 @@ from typing import Any, TypeVar, TypeVarTuple
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.findings import CLUSTER, NO_CONSUL_LEADER, NO_SWARM_LEADER, Finding, NoAnswer
 from provision.access.nodes import (
-    CONNECTION_REFUSED,
     HTTP_TIMEOUT,
-    TIMED_OUT,
     UNREACHABLE,
     Answer,
     HttpRequest,
@@ -23,6 +21,7 @@ from provision.access.nodes import (
     Nodes,
 )
 from provision.agent.engine_api import Body, Engine, Query, query_string
+from provision.agent.http_request import CONNECTION_REFUSED, TIMED_OUT
 from provision.threads import ThreadPool
 
 __all__ = [

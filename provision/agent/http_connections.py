@@ -6,6 +6,7 @@ import http.client
 import socket
 from typing import Optional
 
+from provision.agent.http_request import CLOSED, CONNECTION_REFUSED, TIMED_OUT
 from provision.agent.tls import Tls, client_context
 
 
@@ -44,3 +45,13 @@ class TlsConnection(http.client.HTTPConnection):
         self.sock = client_context(self._tls).wrap_socket(
             self.sock, server_hostname=self._tls.hostname or self.host
         )
+
+
+def cause_of(error: object) -> str:
+    """Return the constant for a common reason why no response arrives, or ""."""
+    if isinstance(error, (socket.timeout, TimeoutError)):
+        return TIMED_OUT
+    # A service that does not run may have no socket.
+    if isinstance(error, (ConnectionRefusedError, FileNotFoundError)):
+        return CONNECTION_REFUSED
+    return CLOSED if isinstance(error, http.client.RemoteDisconnected) else ""

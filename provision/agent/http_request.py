@@ -8,9 +8,17 @@ from typing import IO, Any, List, Mapping, NamedTuple, Optional, Sequence, Tuple
 from provision.agent.spec import Param
 from provision.agent.task import ModuleFailed
 
+TIMED_OUT = "no answer in time"
+CONNECTION_REFUSED = "connection refused"
+CLOSED = "it closes the connection without an answer"
+
 
 class HttpError(Exception):
     """No response arrived because of a timeout or a DNS, connection or TLS error."""
+
+    def __init__(self, message: str, cause: str = "") -> None:
+        super().__init__(message)
+        self.cause = cause or message
 
 
 class Request(NamedTuple):

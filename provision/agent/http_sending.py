@@ -13,7 +13,7 @@ import urllib.parse
 import urllib.request
 from typing import IO, Any, Callable, Dict, List, Optional, Sequence, Tuple, cast
 
-from provision.agent.http_connections import UnixConnection
+from provision.agent.http_connections import UnixConnection, cause_of
 from provision.agent.http_request import HttpError, Request, Response, without_password
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.agent.tls import Tls, client_context
@@ -50,9 +50,9 @@ def send(task: ModuleTask, request: Request) -> Response:
     except urllib.error.HTTPError as error:
         answer = error
     except urllib.error.URLError as error:
-        raise HttpError(_reason(error.reason, request)) from None
+        raise HttpError(_reason(error.reason, request), cause_of(error.reason)) from None
     except (OSError, http.client.HTTPException, ValueError) as error:
-        raise HttpError(_reason(error, request)) from None
+        raise HttpError(_reason(error, request), cause_of(error)) from None
     response = Response(
         answer.status or 200,
         str(getattr(answer, "reason", "") or ""),

@@ -74,6 +74,7 @@ SPEC = Spec(
         ("content", "the body, if requested or on failure"),
         ("body", "the body of a successful response with a status other than 2xx"),
         ("msg", "the status line or the error"),
+        ("cause", "why there was no response, if status_code allows -1"),
         ("elapsed", "the duration in whole seconds"),
         ("cookies", "the response's cookies, name -> value"),
         ("cookies_string", "the cookies as the text of a Cookie header"),
@@ -122,7 +123,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             "redirected": False,
         }
         if -1 in args["status_code"]:
-            return dict(details, changed=False, msg=f"Request failed: {error}")
+            return dict(details, changed=False, cause=error.cause, msg=f"Request failed: {error}")
         message = f"Status code was -1 and not {args['status_code']}: Request failed: {error}"
         raise task.fail(message, **details) from None
     result = _result(response, content)

@@ -5,28 +5,26 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import socket
 from contextlib import closing, suppress
 from http.client import HTTPConnection, HTTPException
 from typing import Any, Dict, Mapping
 
 from provision.agent import health, start_files
-from provision.agent.http_connections import UnixConnection
+from provision.agent.http_connections import UnixConnection, cause_of
+from provision.agent.http_request import CLOSED, CONNECTION_REFUSED, TIMED_OUT
 
 DOCKER_SOCKET = "/var/run/docker.sock"
 CONSUL_PORT = 8500
 PING_TIMEOUT, INFO_TIMEOUT, CONSUL_TIMEOUT = 3.0, 30.0, 15.0
 """Seconds. Together they stay below the timeout of the whole request."""
 
-_TIMED_OUT, _REFUSED = "no answer in time", "connection refused"
-
 
 def dockerd(request: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the fields of ``provision.access.snapshot.Program`` for Docker."""
     answer: Dict[str, Any] = {}
     # systemd keeps the socket of an Engine that cannot start open, so requests would only wait.
-    if _get(UnixConnection(DOCKER_SOCKET, PING_TIMEOUT), "/_ping").get("error") == _TIMED_OUT:
-        answer = dict(_examine("docker"), error=_REFUSED)
+    if _get(UnixConnection(DOCKER_SOCKET, PING_TIMEOUT), "/_ping").get("error") == TIMED_OUT:
+        answer = dict(_examine("docker"), error=CONNECTION_REFUSED)
     if not (answer.get("reason") or answer.get("files")):
         answer = _get(UnixConnection(DOCKER_SOCKET, INFO_TIMEOUT), "/info")
         if "info" not in answer:
@@ -73,11 +71,7 @@ def _get(connection: HTTPConnection, path: str, headers: Mapping[str, str] = {})
             connection.request("GET", path, headers=headers)
             response = connection.getresponse()
             return {"info": dict(json.load(response))} if response.status == 200 else {}
-    except socket.timeout:
-        return {"error": _TIMED_OUT}
-    except (ConnectionRefusedError, FileNotFoundError):
-        return {"error": _REFUSED}
-    except (OSError, HTTPException):
-        return {"error": "it closes the connection without an answer"}
+    except (OSError, HTTPException) as error:
+        return {"error": cause_of(error) or CLOSED}
     except (ValueError, TypeError):
         return {}

@@ -109,12 +109,13 @@ def _expired(operation: Operation, node: Node) -> Trouble | None:
     """Look at the certificate of a locked manager, which Docker reads only after the unlock."""
     identity = read_identity(operation, node)
     if identity and identity.expires < datetime.now(UTC):
-        return Trouble(node, "docker", "", {}, "its certificate has expired", False, True)
+        reason = "its certificate has expired"
+        return Trouble(node, "docker", "", {}, reason, False, True, has_expired_certificate=True)
     return None
 
 
 def _cure(trouble: Trouble, start: Collection[str]) -> str:
-    if trouble.reason == programs.FATAL_UPDATE:
+    if trouble.has_fatal_update:
         return "correct"
     cures = set(trouble.files.values())
     if trouble.obstacle or "person" in cures:

@@ -48,12 +48,13 @@ class Trouble:
     answers: bool = False
     faults: Mapping[str, str] = field(default_factory=dict)
     obstacle: Finding | None = None
+    has_fatal_update: bool = False
+    has_expired_certificate: bool = False
 
     @property
     def is_expired(self) -> bool:
-        return self.program == "docker" and bool(
-            re.search("not valid after|has expired", self.reason)
-        )
+        is_reported = bool(re.search("not valid after|has expired", self.reason))
+        return self.has_expired_certificate or (self.program == "docker" and is_reported)
 
     @property
     def is_too_old(self) -> bool:
@@ -86,7 +87,7 @@ class Trouble:
     def finding(self, view: ClusterView) -> Finding:
         if self.obstacle:
             return self.obstacle
-        if self.reason == FATAL_UPDATE:
+        if self.has_fatal_update:
             return Finding(
                 self.node.name,
                 "cannot keep Docker running",
@@ -170,7 +171,7 @@ def diagnose(node: Node, program: str, state: NodeState) -> Trouble | None:
     """Return what is wrong with a program, or None if it answers."""
     facts = state.docker if program == "docker" else state.consul
     if facts.has_fatal_update:
-        return Trouble(node, program, "", {}, FATAL_UPDATE, False)
+        return Trouble(node, program, "", {}, FATAL_UPDATE, False, has_fatal_update=True)
     if not facts.folder:
         return None
     return Trouble(

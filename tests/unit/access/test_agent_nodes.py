@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from provision.access.agent_nodes import AgentNodes, UnreachableNodes
+from provision.access.nodes import HttpResponse
 from provision.errors import Unreachable
+from provision.transport.pool import SessionPool
 from provision.transport.session import Reply, Request
 from provision.transport.target import Target
 from provision.verify.checks.base import CONNECTION_REFUSED, TIMED_OUT, Answer, HttpRequest
@@ -60,18 +64,40 @@ def test_other_nodes_are_not_affected_by_an_unreachable_one() -> None:
     assert unreachable.reason("n2") is None
 
 
-@pytest.mark.parametrize(
-    ("message", "error"),
-    [
-        ("Request failed: <urlopen error [Errno 111] Connection refused>", CONNECTION_REFUSED),
-        ("Request failed: no answer within 10 s", TIMED_OUT),
-        ("Request failed: out of sockets", "out of sockets"),
-    ],
-)
-def test_a_missing_response_has_a_reason(message: str, error: str) -> None:
-    sessions: Any = FakeSessions({"failed": True, "status": -1, "msg": message})
+def test_a_real_agent_tells_why_there_is_no_response(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)  # The path of a socket has to be short.
+    with SessionPool() as pool, socket.socket(socket.AF_UNIX) as server:
+        session = pool.get(Target("n1", connection="local"))
+        sessions: Any = SimpleNamespace(get=lambda target, become: session)
+        nodes = AgentNodes({"n1": Target("n1")}, sessions)
+
+        def ask(timeout: int = 30) -> HttpResponse:
+            return nodes.request("n1", HttpRequest("http://x/", socket="socket", timeout=timeout))
+
+        def answered(text: bytes) -> HttpResponse:
+            with ThreadPoolExecutor(1) as threads:
+                response = threads.submit(ask)
+                with server.accept()[0] as connection:
+                    connection.recv(4096)
+                    connection.sendall(text)
+                return response.result()
+
+        assert ask() == HttpResponse(0, error=CONNECTION_REFUSED)
+        server.bind("socket")
+        assert ask() == HttpResponse(0, error=CONNECTION_REFUSED)
+        server.listen()
+        server.settimeout(30)
+        assert answered(b"HTTP/1.0 200 OK\r\n\r\nyes") == HttpResponse(200, "yes")
+        assert answered(b"HTTP/1.0 503 Busy\r\n\r\nno") == HttpResponse(503, "no")
+        assert answered(b"").error == "it closes the connection without an answer"
+        assert answered(b"no answer within").error == "no answer within"
+        assert ask(timeout=1).error == TIMED_OUT
+
+
+def test_a_request_that_the_agent_has_ended_has_timed_out() -> None:
+    sessions: Any = FakeSessions({"failed": True, "timedout": {"period": 35}, "msg": "ended"})
     response = AgentNodes({"n1": Target("n1")}, sessions).request("n1", HttpRequest("http://x/"))
-    assert (response.status, response.error, response.unreachable) == (0, error, False)
+    assert response == HttpResponse(0, error=TIMED_OUT)
 
 
 def test_a_busy_session_does_not_delay_other_commands() -> None:

@@ -92,7 +92,7 @@ class Agents:
                 return (
                     {"status": 200}
                     if "acl/token/self" in args["url"]
-                    else {"msg": "Connection refused"}
+                    else {"cause": "connection refused"}
                 )
             case "probe", {"function": name, "arguments": arguments}:
                 return {"answer": self._probe(machine, name, json.loads(json.dumps(arguments)))}
