@@ -59,9 +59,13 @@ class Finding:
     found = deprecation.attribute("reason")
 
     def __str__(self) -> str:
+        return clean(f"{self.statement}; {self.advice}") if self.advice else self.statement
+
+    @property
+    def statement(self) -> str:
+        """Return the sentence without the fix."""
         reason = " ".join(self.reason.split())  # tools print several lines
-        sentence = f"{self.node} {self.problem}" + (f": {reason}" if reason else "")
-        return clean(f"{sentence}; {self.advice}" if self.advice else sentence)
+        return clean(f"{self.node} {self.problem}" + (f": {reason}" if reason else ""))
 
     @property
     def advice(self) -> str:

@@ -104,7 +104,10 @@ def command(
     if common.record:
         from provision.report.record import CheckRecord
 
-        common.record.checks += [CheckRecord(**asdict(result)) for result in verdict.results]
+        common.record.checks += [
+            CheckRecord(**asdict(result), findings=getattr(result, "findings", ()))
+            for result in verdict.results
+        ]
     failed_checks = {f"{r.area}.{r.name}" for r in verdict.results if r.outcome == "failed"}
     for line in report.explanations.lines(condense=not common.verbosity):
         click.secho(_as_text(line), fg="red")

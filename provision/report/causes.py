@@ -10,8 +10,6 @@ from provision import grouping
 from provision.report.record import CheckRecord, TaskRecord
 from provision.runner.events import Status
 
-_UNREACHABLE = re.compile(r"^(\S+) cannot be reached\b.*", re.MULTILINE)
-
 
 @dataclass(slots=True)
 class Cause:
@@ -66,21 +64,19 @@ def of_tasks(tasks: Iterable[TaskRecord]) -> list[Cause]:
 def of_checks(checks: Sequence[CheckRecord]) -> list[Cause]:
     """Return the causes of failed checks, beginning with the nodes that cannot be reached."""
     failed = [check for check in checks if check.outcome == "failed"]
-    nodes = {check.node for check in checks}
     lost_nodes: dict[str, Cause] = {}
-    for check in failed:
-        for match in _UNREACHABLE.finditer(check.message):
-            if match[1] in nodes:
-                lost_nodes.setdefault(match[1], Cause("unreachable", match[0]))
+    for loss in (finding for check in failed for finding in check.findings if finding.unreachable):
+        lost_nodes.setdefault(loss.node, Cause("unreachable", str(loss)))
     others: dict[str, Cause] = {}
     for check in failed:
         title, remaining = f"{check.area}: {check.name}", []
-        for finding in re.split(r"\n(?=\S)", check.message):
-            if cause := lost_nodes.get(finding.partition(" ")[0]):
+        findings = {str(finding): finding for finding in check.findings}
+        for line in check.message.split("\n"):
+            if (finding := findings.get(line)) and (cause := lost_nodes.get(finding.node)):
                 # Advice such as `bootstrap` cannot help while the node is unreachable.
-                cause.add(title, "", finding.partition("; run `")[0])
+                cause.add(title, "", "" if line == cause.headline else finding.statement)
             else:
-                remaining.append(finding)
+                remaining.append(line)
         if remaining:
             text = "\n".join(remaining)
             key = grouping.pattern(text, check.node) or title

@@ -148,6 +148,17 @@ def _failed_items(result: Mapping[str, Any]) -> list[str]:
     return lines
 
 
+class Finding(Protocol):
+    """What reports need of ``provision.access.findings.Finding``."""
+
+    @property
+    def node(self) -> str: ...
+    @property
+    def unreachable(self) -> bool: ...
+    @property
+    def statement(self) -> str: ...
+
+
 @dataclass(frozen=True, slots=True)
 class CheckRecord:
     """The result of a check.
@@ -158,6 +169,7 @@ class CheckRecord:
         outcome: ``passed``, ``failed`` or ``skipped``.
         message: why it failed.
         seconds: the duration, or None if it was not measured.
+        findings: those that are lines of the message.
     """
 
     area: str
@@ -166,6 +178,7 @@ class CheckRecord:
     outcome: str
     message: str
     seconds: float | None = None
+    findings: Sequence[Finding] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -69,6 +69,6 @@ class NodeBackend(BaseBackend):  # type: ignore[misc]
         if answer.rc == UNREACHABLE and access.run(self.hostname, "true").rc == UNREACHABLE:
             finding = Finding(self.hostname, "cannot be reached", answer.stderr, unreachable=True)
             error = Unreachable(str(finding))
-            vars(error).update(findings=[finding])  # The result of a built-in test keeps them.
+            vars(error).update(findings=[finding])  # The result of the test keeps them.
             raise error
         return self.result(answer.rc, self.encode(command), answer.stdout, answer.stderr)

@@ -11,7 +11,7 @@ import pytest
 
 from provision.access.repairs import READ_LOGS
 from provision.access.view import CLUSTER, Finding, NoAnswer
-from provision.errors import Location
+from provision.errors import Location, Unreachable
 from provision.terminal import clean
 from provision.verify import failures
 from provision.verify.checks.base import Check
@@ -63,14 +63,18 @@ class OwnFailure(CheckResult):
         test: the test as ``FILE::TEST``, or a note that the run stopped; "" if a file cannot be
             imported.
         at: the line that failed.
+        findings: that of a node that cannot be reached.
     """
 
     test: str
     at: Location
+    findings: Sequence[Finding]
 
-    def __init__(self, result: CheckResult, test: str, at: Location) -> None:
+    def __init__(
+        self, result: CheckResult, test: str, at: Location, findings: Sequence[Finding] = ()
+    ) -> None:
         super().__init__(*astuple(result))
-        vars(self).update(test=test, at=at)
+        vars(self).update(test=test, at=at, findings=findings)
 
     @property
     def title(self) -> str:
@@ -119,7 +123,9 @@ def result_of_test(
     # The title names the node already.
     test = "::".join([failures.shown_path(item.path), *names, item.name])
     test = test.removesuffix(f"[{result.node}]")
-    return OwnFailure(replace(result, message=_own_message(reason, report, tracebacks)), test, at)
+    result = replace(result, message=_own_message(reason, report, tracebacks))
+    findings = getattr(error, "findings", []) if isinstance(error, Unreachable) else []
+    return OwnFailure(result, test, at, findings)
 
 
 def _findings(error: BaseException | None, node: str, reason: str) -> Sequence[Finding]:
@@ -141,7 +147,9 @@ def with_teardown(earlier: CheckResult, later: CheckResult) -> CheckResult:
         message="\n".join(filter(None, reasons)),
         seconds=round(earlier.seconds + later.seconds, 3),
     )
-    return OwnFailure(result, first.test, first.at) if isinstance(first, OwnFailure) else result
+    if isinstance(first, OwnFailure):
+        return OwnFailure(result, first.test, first.at, first.findings)
+    return result
 
 
 def result_of_import(

@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from hypothesis import given
 from hypothesis import strategies as st
 
+from provision.access.findings import Finding
 from provision.report.html_page import page
 from provision.report.record import CheckRecord, CommandRecord, DrillRecord, Measurement, NodeRecord
 from provision.runner.events import HostFinished, PlayStarted, Status, TaskStarted
@@ -145,18 +146,27 @@ def failure_boxes(record: CommandRecord) -> list[str]:
 def test_a_stopped_node_is_one_box_before_other_failures() -> None:
     record = CommandRecord("provision verify")
     stopped = "n1 cannot be reached: its machine is stopped"
+    lost = Finding("n1", "cannot be reached", "its machine is stopped", "start it", True)
+    others = [Finding("n1", "is down", hint="run `repair`"), Finding("n10", "is drained")]
     record.checks += [
         CheckRecord("machine", "disk", "n2", "failed", "n2 has only 3 MiB"),
         CheckRecord("machine", "disk", "n3", "failed", "n3 has only 4 MiB"),
-        CheckRecord("machine", "disk", "n1", "failed", stopped),
-        CheckRecord("consul", "kv", "", "failed", stopped),
-        CheckRecord("swarm", "nodes", "", "failed", "n1 is down; run `repair`\nn10 is drained"),
+        CheckRecord("machine", "disk", "n1", "failed", str(lost), findings=[lost]),
+        CheckRecord("consul", "kv", "", "failed", str(lost), findings=[lost]),
+        CheckRecord("swarm", "nodes", "", "failed", "\n".join(map(str, others)), findings=others),
     ]
     node, disks, drained = failure_boxes(record)
     assert node.count(stopped) == 1 and "n1 is down" in node and "repair" not in node
     assert "Affects machine: disk; consul: kv; swarm: nodes" in node
     assert "failed on n2, n3" in disks and "n2 has only 3 MiB\nn3 has only 4 MiB" in disks
     assert "n10 is drained" in drained and "n1 is down" not in drained
+
+
+def test_the_output_of_a_test_does_not_make_a_node_unreachable() -> None:
+    record = CommandRecord("provision verify")
+    record.checks.append(CheckRecord("web", "page", "n1", "failed", "n1 cannot be reached by curl"))
+    (box,) = failure_boxes(record)
+    assert "failed on n1" in box
 
 
 def test_hosts_that_fail_alike_share_a_box() -> None:
