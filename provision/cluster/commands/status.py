@@ -178,11 +178,9 @@ class Status:
         causes = tuple(
             way for check in self.checks for f in check.findings if f.is_cause for way in f.choices
         )
+        choices = () if first else causes or (repairs.READ_LOGS,)
         faults = [
-            (
-                "machine.state",
-                Finding(fault.node, fault.problem, repair=first, choices=() if first else causes),
-            )
+            ("machine.state", Finding(fault.node, fault.problem, repair=first, choices=choices))
             for node in self.nodes
             for fault in node.faults
         ]

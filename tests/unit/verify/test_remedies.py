@@ -1,9 +1,12 @@
 """Every finding has a repair or choices, and causes are repaired first."""
 
+from itertools import product
+
 from provision.access import repairs
 from provision.access.view import Finding
+from provision.cluster.commands.status import MISSING, SILENT, NodeStatus, Status
 from provision.verify import checks, remedies
-from provision.verify.checks import consul, network_agents, services, swarm
+from provision.verify.checks import consul, monitoring, network_agents, services, swarm
 from provision.verify.checks.base import Check, ClusterView
 from tests.unit.verify.test_checks import NODES, findings_of, healthy
 from tests.unit.verify.test_fault_matrix import members
@@ -29,8 +32,19 @@ def test_a_path_from_a_node_never_becomes_a_template():
 
 def test_every_built_in_check_declares_the_remedy_of_its_findings():
     built_in = [value for _, _, value in members(checks) if isinstance(value, Check)]
+    built_in.append(monitoring.targets(NODES[0]))
     assert len(built_in) > 30
     assert [check.name for check in built_in if not check.repair] == []
+
+
+def test_every_fault_of_a_node_has_a_repair_or_choices():
+    versions = ("1", MISSING, SILENT)
+    columns = product(("running", "stopped"), versions, ("manager", "locked", "inactive"), versions)
+    for state, *programs in columns:
+        node = NodeStatus("n1", "-", state, "manager", "-", *programs)
+        findings = [finding for _, finding in Status(None, [node], [], []).findings]
+        assert len(findings) == len(node.faults)
+        assert all(finding.repair or finding.choices for finding in findings), node
 
 
 def test_an_error_of_unknown_cause_does_not_advise_bootstrap():
