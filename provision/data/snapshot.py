@@ -16,7 +16,7 @@ from provision.access import homes
 from provision.access.homes import Copies, Copy, Home, Layout
 from provision.agent.docker.service_state import Health, assess
 from provision.stacks.snapshot import Container, Mount
-from provision.stacks.snapshot import Image as Image  # noqa: PLC0414
+from provision.stacks.snapshot import Image as Image
 from provision.stacks.specs import Row, is_within, mounts
 from provision.stacks.steps.data import KeepVolume
 

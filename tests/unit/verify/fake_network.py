@@ -79,3 +79,9 @@ class FakeNetwork(FakeNodes):
 
     def _find(self, *_: Any) -> Any:
         return self.firewalls
+
+
+def node_row(name: str, state: str = "ready") -> dict[str, object]:
+    """Return a worker as the Engine's ``/nodes`` lists it."""
+    spec = {"Role": "worker", "Availability": "active"}
+    return {"ID": name, "Description": {"Hostname": name}, "Spec": spec, "Status": {"State": state}}

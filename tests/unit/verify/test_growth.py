@@ -15,6 +15,7 @@ from provision.verify.checks import consul, overlay, services, swarm, tls, versi
 from provision.verify.checks.base import Check
 from provision.verify.checks.consul_catalog import catalog
 from tests.unit.fake_nodes import FakeNodes, is_snapshot, snapshot
+from tests.unit.verify.fake_network import node_row
 from tests.unit.verify.test_checks import TOKENS, healthy
 
 CHECKS = (*consul.checks(TOKENS), *swarm.CHECKS, *services.CHECKS, *tls.CHECKS, *versions.CHECKS)
@@ -122,7 +123,7 @@ def test_each_task_of_the_overlay_check_asks_a_few_peers(
     access = Swarm(
         {
             "/info": {"Swarm": {"ControlAvailable": True}},
-            "/nodes": [{"ID": n.name, "Description": {"Hostname": n.name}} for n in nodes],
+            "/nodes": [node_row(n.name) for n in nodes],
             "/tasks": [{"ID": "task", "NodeID": n.name, "Status": running} for n in nodes],
             "/": {"Id": "exec"},
         }

@@ -10,7 +10,7 @@ from provision.verify.checks import overlay, paths
 from provision.verify.checks.base import ClusterView, Node
 from provision.verify.checks.workload import Workload
 from tests.unit.fake_nodes import FakeNodes, path_of
-from tests.unit.verify.fake_network import FakeNetwork
+from tests.unit.verify.fake_network import FakeNetwork, node_row
 
 NODES = [Node(f"n{n}", f"10.0.0.{n}", "manager", "server") for n in (1, 2)]
 
@@ -37,10 +37,7 @@ def swarm(state: str) -> ClusterView:
         "/services?": [],
         "/services/create": {"ID": "s1"},
         "/services/": "",
-        "/nodes": [
-            {"ID": name, "Description": {"Hostname": name}, "Status": {"State": state}}
-            for name, state in nodes.items()
-        ],
+        "/nodes": [node_row(name, state) for name, state in nodes.items()],
         "/tasks": [
             task(node, state, CreatedAt=created, error=error)
             for node, created, state, error in tasks
@@ -88,7 +85,7 @@ def running_swarm(count: int, **outcomes: str) -> FakeNetwork:
         "/images": {},
         "/services/": {},
         "/networks": [{"Name": "services", "Driver": "overlay"}],
-        "/nodes": [{"ID": name, "Description": {"Hostname": name}} for name in names],
+        "/nodes": [node_row(name) for name in names],
         "/tasks": [task(name) for name in names],
         "/containers/c1/exec": {"Id": "e1"},
         "/exec/e1/start": "\r\n".join(lines),
