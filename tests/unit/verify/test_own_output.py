@@ -6,12 +6,11 @@ import json
 import re
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
-from provision.access.view import ClusterView, Node
+from provision.access.view import Answer, ClusterView, Node
 from provision.cli import app
 from provision.cluster.commands import verify as operation
 from provision.cluster.commands.status import NodeStatus
@@ -27,7 +26,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFi
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("GITHUB_ACTIONS", raising=False)
     Path("tests").mkdir()
-    no_access: Any = None
+    no_access = Mock(run=lambda *arguments: Answer(255, "", "it is off"))
     cluster = Mock(inventory=lambda: load_inventory(["n-1,"]))
     cluster.name = "c"
     cluster.view.return_value = ClusterView([Node("n-1", "127.0.0.1", "manager", "")], no_access)
@@ -61,6 +60,12 @@ def test_a(host):
     assert code == 0 and "1 check passed" in output and "warning" not in output
     code, output = run(source)
     assert code == 2 and "ignoring 'web'" in output
+
+
+def test_the_page_groups_own_tests_under_an_unreachable_node(run: Run, monkeypatch) -> None:
+    monkeypatch.setattr("provision.cluster.nodes.listing.overview", lambda *arguments: [])
+    run("def test_a(host): host.run('true')\n", "tests", "--html", "page.html")
+    assert "Affects web: a" in Path("page.html").read_text()
 
 
 def test_group_refuses_a_pattern(run: Run) -> None:
