@@ -78,9 +78,9 @@ def renamed(node: Node, host_name: str) -> Finding | None:
     return Finding(node.name, f"has the host name {host_name}", hint=hint)
 
 
-def info_of(view: ClusterView, node: Node) -> dict[str, Any]:
+def info_of(view: ClusterView, node: Node) -> Any:
     """Return the ``/info`` of a node's Engine. Raises NoAnswer."""
-    return dict(view.engine(node, "ask its Docker Engine").get("/info"))
+    return view.engine(node, "ask its Docker Engine").get("/info")
 
 
 def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:
