@@ -5,18 +5,16 @@ from __future__ import annotations
 import shlex
 import tempfile
 from collections.abc import Sequence
+from contextlib import nullcontext
+from functools import partial
 from pathlib import Path
 
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.operation import (
-    change_services,
-    gated,
-)
+from provision.cli.operation import gated, open_cluster
 from provision.cli.output import progress, steps
 from provision.cli.shape_options import pairs
-from provision.cluster.act.steps import Step
 from provision.errors import UsageError
 
 
@@ -55,7 +53,8 @@ def push(
     IMAGE is the name of an image on this machine or on a manager of the cluster, or an archive from
     `docker save` or `provision image pack`. Nodes that already have the image are skipped.
     """
-    from provision.cluster.cluster import Cluster
+    from provision.cluster.gate.executor import execute_as_guest
+    from provision.cluster.gate.lock import nodes_locked
     from provision.cluster.images.push import Pushed, nodes_of
     from provision.cluster.images.registry import registry_of
     from provision.cluster.images.source import image_sources
@@ -64,13 +63,6 @@ def push(
     if to_registry and (force or pattern != "all"):
         raise UsageError("--registry cannot be used with --nodes or --force")
     exit_code = 0
-
-    def plan(cluster: Cluster) -> list[Step]:
-        target = registry_of(cluster) if to_registry else nodes_of(cluster, pattern)
-        return [
-            PushImages(source, target, force, progress, report).bound(cluster)
-            for source in image_sources(cluster, images)
-        ]
 
     def report(results: list[Pushed]) -> None:
         nonlocal exit_code
@@ -84,7 +76,15 @@ def push(
             summary = [f"{count} {outcome}" for outcome, count in counts.items() if count]
             click.echo(", ".join(summary))
 
-    change_services(ctx, plan, check=check)
+    cluster = open_cluster(ctx)
+    target_in = registry_of if to_registry else partial(nodes_of, pattern=pattern)
+    target_in(cluster)  # Refuse a wrong target before any wait, which may change the nodes.
+    with nullcontext(cluster) if check else nodes_locked(cluster, partial(progress, "")) as current:
+        pushes = [
+            PushImages(source, target_in(current), force, progress, report).bound(current)
+            for source in image_sources(current, images)
+        ]
+        execute_as_guest(current.store, pushes, check=check)
     return exit_code
 
 

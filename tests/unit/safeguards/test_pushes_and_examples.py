@@ -1,4 +1,4 @@
-"""The dry runs of `image push --registry` and `deploy example` look at the cluster."""
+"""The locks and dry runs of `image push` and `deploy example`."""
 
 import json
 from unittest.mock import Mock
@@ -9,13 +9,26 @@ from provision.cluster.images import registry
 from provision.cluster.images.push import Pushed
 from provision.cluster.images.source import ImageSource
 from tests.unit.safeguards.test_dry_runs import pack
+from tests.unit.safeguards.test_overlaps import CLUSTER, held
 
 REGISTRY = {"node": "lab-node-1", "host": "hub", "port": 5000, "image": "registry:2"}
 
 
-def test_a_dry_run_needs_a_registry_and_sends_nothing(lab):
+@pytest.fixture
+def archive(lab):
     manifest = [{"Config": "config", "RepoTags": ["new:1"], "Layers": []}]
     pack("image.tar", "w", {"config": {"rootfs": {"diff_ids": []}}, "manifest.json": manifest})
+
+
+def test_a_push_waits_for_a_change_of_nodes(lab, archive, monkeypatch):
+    monkeypatch.setattr("provision.cluster.images.push._send", send := Mock(return_value=[]))
+    with held(lab, CLUSTER, send.assert_not_called):
+        assert "waiting for `provision other`" in lab.run("image push image.tar")
+    send.assert_called_once()
+    assert lab.swarm.names("configs") == []
+
+
+def test_a_dry_run_needs_a_registry_and_sends_nothing(lab, archive):
     for option in ("", "--check"):
         lab.refuse(f"image push --registry image.tar {option}", "has no registry")
     settings = {f"registry_{name}": value for name, value in REGISTRY.items()}
