@@ -119,8 +119,8 @@ def up(
             progress=execution.progress,
         )
         raise_failures(proposal.failures, "cannot be adopted")
-        proposal = executable(proposal, sessions, wait)
-        cluster = execution.cluster = proposal.cluster
+        proposal = executable(proposal, sessions, install=install, wait=wait)
+        execution.cluster = proposal.cluster
         plan, was_approved = proposal.plan, any(earlier.needs_approval for earlier in plans)
         is_shown = execution.check or (plan.needs_approval and not was_approved)
         if is_shown and install:
@@ -128,8 +128,6 @@ def up(
         elif plans:  # The slow dry run is not repeated, but its restarts are still due.
             restarts = [change for change in plans[-1].changes if change.verb == "restart"]
             plan = with_changes(plan, restarts, proposal.survey)
-        silent = [*plan.nodes("create"), *proposal.survey.silent]
-        record = versions.prepare(cluster, sessions, skip=silent, check=True) if install else None
         if is_shown and approve:
             approve(plan)
         elif is_shown and consent is None and not execution.check:
@@ -139,7 +137,7 @@ def up(
             )
         plans.append(plan)
         later = plan_machines(proposal, plan, install=install, baked=baked, wait=wait)
-        return _in_phases(execution, _Begin(proposal, record, output), later)
+        return _in_phases(execution, _Begin(proposal, output), later)
 
     def show_effect(effect: Effect) -> None:
         """Leave effects that need no answer to ``_announce``, which follows the heading."""
@@ -179,7 +177,6 @@ class _Begin(SetupStep):
     """Announce the plan, remove a failed attempt, and store the record of the nodes' versions."""
 
     proposal: Proposal = field(repr=False)
-    record: versions.Record | None
     output: CommandOutput
 
     def describe(self) -> str:
@@ -198,8 +195,8 @@ class _Begin(SetupStep):
         if choice.abandoned:
             remove_failed_attempt(choice.abandoned)
             cluster.subnet = cluster.declaration.subnet
-        if self.record:
-            versions.write(cluster.store, self.record)
+        if self.proposal.versions:
+            versions.write(cluster.store, self.proposal.versions)
 
 
 @dataclass(frozen=True, slots=True)

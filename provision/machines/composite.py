@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from provision.machines.driver import ClusterSpec, Driver, Endpoint, Machine, MachineSpec, Progress
+from provision.machines.driver import (
+    CheckingDriver,
+    ClusterSpec,
+    Driver,
+    Endpoint,
+    Machine,
+    MachineSpec,
+    Progress,
+)
 
 
 class CompositeDriver:
@@ -32,12 +40,18 @@ class CompositeDriver:
     def check(self) -> list[str]:
         return [problem for driver in self._drivers() for problem in driver.check()]
 
+    def check_prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], replaced: Sequence[str] = ()
+    ) -> None:
+        for driver in self._drivers():
+            if isinstance(driver, CheckingDriver) and (own_specs := self._specs_of(driver, specs)):
+                driver.check_prepare(cluster, own_specs, replaced)
+
     def prepare(
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
     ) -> None:
         for driver in self._drivers():
-            own_specs = [spec for spec in specs if self.of(spec.name).name == driver.name]
-            if own_specs:
+            if own_specs := self._specs_of(driver, specs):
                 driver.prepare(cluster, own_specs, progress)
 
     def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
@@ -74,6 +88,9 @@ class CompositeDriver:
 
     def logs(self, cluster: ClusterSpec, name: str, lines: int = 20) -> str:
         return self.of(name).logs(cluster, name, lines)
+
+    def _specs_of(self, driver: Driver, specs: Sequence[MachineSpec]) -> list[MachineSpec]:
+        return [spec for spec in specs if self.of(spec.name).name == driver.name]
 
     def _drivers(self) -> Iterable[Driver]:
         """Return each distinct driver once."""

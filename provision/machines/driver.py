@@ -253,6 +253,22 @@ class Driver(Protocol):
 
 
 @runtime_checkable
+class CheckingDriver(Protocol):
+    """An optional method, with which plans and dry runs refuse what ``prepare`` would refuse."""
+
+    def check_prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], replaced: Sequence[str] = ()
+    ) -> None:
+        """Raise the UsageError of ``prepare``, if there would be one. Change nothing.
+
+        Parameters:
+            cluster: has no public key, and its directory may not exist yet.
+            replaced: the machines that will be destroyed first, and then need their image again.
+        """
+        ...
+
+
+@runtime_checkable
 class ResizingDriver(Protocol):
     """Optional methods of a driver that can change the CPUs and the memory of existing machines.
 

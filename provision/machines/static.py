@@ -61,6 +61,11 @@ class StaticDriver:
     def prepare(
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
     ) -> None:
+        self.check_prepare(cluster, specs)
+
+    def check_prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], replaced: Sequence[str] = ()
+    ) -> None:
         machine_names: dict[tuple[str, int, str], str] = {}
         for spec in specs:
             server = ssh_of(spec).endpoint()

@@ -11,11 +11,28 @@ from provision import grouping
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.located import dump_data
-from provision.machines.driver import Endpoint, MachineSpec, Progress
+from provision.machines.driver import CheckingDriver, ClusterSpec, Endpoint, MachineSpec, Progress
 from provision.machines.proxies import download_proxies, is_on_loopback
 from provision.threads import ThreadPool
 
 _THREAD_NAME = "provision-machine"
+
+
+def drivers_view(cluster: Cluster) -> ClusterSpec:
+    """Return the cluster's description for drivers, without creating its key and its ID."""
+    store, options = cluster.store, cluster.driver_options
+    identity = store.ensure_identity() if store.identity_file.exists() else "new"
+    return ClusterSpec(
+        store.name, store.directory, "", store.private_key, cluster.subnet, options, identity
+    )
+
+
+def check_prepare(
+    cluster: Cluster, specs: Sequence[MachineSpec], replaced: Sequence[str] = ()
+) -> None:
+    """Raise the UsageError of ``prepare`` now, if the driver can tell it in advance."""
+    if isinstance(cluster.driver, CheckingDriver):
+        cluster.driver.check_prepare(drivers_view(cluster), specs, replaced)
 
 
 def prepare(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) -> None:

@@ -70,13 +70,9 @@ def bootstrap(
     def plan(execution: Execution) -> list[Step]:
         cluster = execution.cluster
         cluster.use_settings(project, variables)
-        require_readable(cluster)
-        _refuse_other_declaration(cluster)
+        require_valid_settings(cluster)
         if "swarm" not in parts:
             cluster.require_consul()
-        settings = declared_variables(cluster, cluster.declaration.managers[0].name)
-        network_check.declared_mtu(settings)
-        port_restriction.require_valid(cluster)
         operation = execution.operation(Operation, complete=True)
         declaration = dataclasses.replace(cluster.declaration, **changes)
         with output.phase("Connections"):
@@ -95,14 +91,17 @@ def bootstrap(
     execute(workspace, name, plan, check=check, progress=output.progress, subscribers=[output])
 
 
-def _refuse_other_declaration(cluster: Cluster) -> None:
-    """Raise UsageError if provision.yaml excludes Consul, but `up` has not applied that yet."""
+def require_valid_settings(cluster: Cluster) -> None:
+    """Raise UsageError if a setting is not valid, or if `up` has to apply it first."""
+    require_readable(cluster)
     if cluster.project.shape.get("has_consul") is False and cluster.has_consul:
         raise UsageError(
             f"{FILE} declares cluster '{cluster.name}' without Consul, but it has Consul",
             hint="run `provision up` to apply this setting, or remove `enabled: false`",
         )
     refuse_dependent_settings(cluster)
+    network_check.declared_mtu(declared_variables(cluster, cluster.declaration.managers[0].name))
+    port_restriction.require_valid(cluster)
 
 
 def _observe(

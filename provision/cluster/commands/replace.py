@@ -15,19 +15,20 @@ from provision.access.homes import Homes, Layout, data_of, find_copies, read_onl
 from provision.access.view import NoAnswer, Node
 from provision.agent.docker.images import content_of
 from provision.agent.engine_api import segment
+from provision.cluster.act.creation import check_prepare
 from provision.cluster.act.steps import Action, Step
-from provision.cluster.commands.bootstrap import bootstrap
+from provision.cluster.commands.bootstrap import bootstrap, require_valid_settings
 from provision.cluster.data import saved_volumes, volume_copy
 from provision.cluster.data.saved_volumes import SavedVolumes
 from provision.cluster.data.volume_copy import Cargo
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name
-from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.observe import observe
 from provision.cluster.nodes.planning import CANCEL_HINT, plan_replacement
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.placement import returning
+from provision.cluster.planning.plan import refuse_lost_keys
 from provision.cluster.survey import effects, versions
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.model import Survey, Volume
@@ -75,7 +76,7 @@ def replace(
     approved: list[list[str]] = []
 
     def steps(execution: Execution) -> list[Step]:
-        require_readable(execution.cluster)
+        require_valid_settings(execution.cluster)
         operation = execution.operation(Operation)
         cluster, old = operation.cluster, operation.cluster.node(node)
         declaration = cluster.declaration
@@ -89,12 +90,18 @@ def replace(
             declaration = declaration.with_release(old.name, release)
         saved = saved_volumes.read(cluster.store, old.name)
         # A new machine that is broken or has the wrong release is replaced in turn.
-        if (
+        continues = (
             saved is not None
             and volume_copy.is_replaced(operation, saved)
             and declaration == cluster.declaration
             and not (force and operation.view.check_connection(old))
-        ):
+        )
+        # `up` would refuse these only after the old machine is destroyed.
+        refuse_lost_keys(cluster)
+        check_prepare(cluster, declaration.specs(), replaced=[] if continues else [old.name])
+        silent = [*execution.stopped, *([old.name] if force else [])]
+        record = versions.prepare(cluster, operation.sessions, skip=silent, check=True)
+        if saved and continues:
             operation.progress(f"{old.name}: continuing its interrupted replacement")
             return [Rebuild(old.name, saved.parts).bound((execution, output))]
         snapshot = observe(operation, [old.name])
@@ -114,7 +121,7 @@ def replace(
         if approve is not None and losses not in approved:
             approve(losses)
             approved.append(losses)
-        prepare = Prepare(old.name, cargo, parts, has_copy, force)
+        prepare = Prepare(old.name, cargo, parts, has_copy, record)
         return [
             *execution.bind([prepare, *plan], f"Replace {old.name}, and destroy its machine?"),
             Rebuild(old.name, parts).bound((execution, output)),
@@ -138,14 +145,14 @@ class Prepare(Action[Operation]):
     cargo: Cargo
     parts: list[str]
     has_copy: bool
-    force: bool
+    record: versions.Record
 
     def describe(self) -> str:
         return f"record the cluster's versions, and save the images that {self.node} needs again"
 
     def run(self, operation: Operation, /) -> None:
         cluster, node = operation.cluster, operation.cluster.node(self.node)
-        versions.prepare(cluster, operation.sessions, skip=[node.name] if self.force else [])
+        versions.write(cluster.store, self.record)
         saved = saved_volumes.read(cluster.store, node.name)
         if not self.cargo:
             if saved and not self.has_copy:

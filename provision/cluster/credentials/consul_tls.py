@@ -32,6 +32,12 @@ def files_of(store: ClusterStore) -> TlsFiles:
     return TlsFiles(store.directory / "consul")
 
 
+def require_key(cluster: Cluster) -> None:
+    """Raise the UsageError of ``ensure`` for a lost key, without issuing anything."""
+    if cluster.has_consul and not cluster.declaration.insecure_consul:
+        refuse_lost_key(files_of(cluster.store), LOST_KEY_HINT)
+
+
 def ensure(cluster: Cluster, *, renew: bool = False) -> Sequence[str]:
     """Issue certificates that are missing, expire soon or no longer match.
 

@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Any
 
 from provision.cluster import ownership
+from provision.cluster.act.creation import check_prepare
 from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster, stored_declaration
 from provision.cluster.common_steps import RunPlaybook
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
-from provision.cluster.credentials import docker_tls
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.model.request import absolute_image, is_same_image
@@ -26,8 +26,10 @@ from provision.cluster.planning.machine_steps import (
     Setup,
     SetupStep,
 )
+from provision.cluster.planning.plan import refuse_lost_keys
 from provision.cluster.project.project_links import linked
 from provision.cluster.servers import require_free
+from provision.cluster.survey import versions
 from provision.cluster.survey.look import look
 from provision.cluster.swarm.restart_steps import effects_of
 from provision.errors import UsageError
@@ -93,7 +95,9 @@ def create(
         cluster, names = _cluster_with(execution.store, machine, execution.progress), [machine.name]
         node, sessions = cluster.declaration.node(machine.name), execution.sessions
         new = ownership.require_adoptable(cluster, names)
-        docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(cluster.store))
+        refuse_lost_keys(cluster)
+        check_prepare(cluster, [node.spec()])
+        versions.read(cluster.store)  # It may be damaged.
         # New certificates and settings restart an Engine that is already there.
         restarts = new or (node.name in cluster.endpoints and (machine.engine or machine.tls_sans))
         asked = cluster.endpoints | new if restarts else {}

@@ -21,10 +21,9 @@ from provision.cluster.nodes.steps import Unpin
 from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
-from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.restart_steps import ConfigureEngines, effects_of
 from provision.cluster.swarm.upgrade import machine_steps
-from provision.errors import UsageError
+from provision.errors import MachineError, Unreachable, UsageError
 from provision.machines.driver import Progress
 from provision.runner.events import Subscriber
 
@@ -144,7 +143,7 @@ def regenerate(
             docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(cluster.store))
         due = cluster.endpoints if client else docker_tls.due(cluster)
         names = [name for name in cluster.endpoints if name in names or name in due]
-        issue = IssueCertificates(names, client, expected=_restarts(execution.survey, names))
+        issue = IssueCertificates(names, client, expected=_restarts(execution, names))
         question = f"Replace certificates and restart Docker on {', '.join(names)}?"
         return execution.bind([issue], question)
 
@@ -176,11 +175,21 @@ def provision(
     """Install and configure Docker as declared. Raises MachineError."""
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        configure = ConfigureEngines("docker", names, expected=_restarts(execution.survey, names))
+        docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(execution.store))
+        configure = ConfigureEngines("docker", names, expected=_restarts(execution, names))
         return execution.bind([IssueCertificates(), configure], terminal_only=True)
 
     _change(machines, plan, progress=progress, subscribers=subscribers)
 
 
-def _restarts(survey: Survey, names: Sequence[str]) -> list[Effect]:
-    return [effect for name in names for effect in effects_of(survey, name)]
+def _restarts(execution: Execution, names: Sequence[str]) -> list[Effect]:
+    """Return the effects of restarting Engines. Raises MachineError if a machine does not run."""
+    for name in names:
+        if reason := execution.stopped.get(name):
+            error = MachineError(
+                f"nothing was changed, because {name} does not answer: {reason}",
+                hint=f"run `provision machine start {name}`, then the same command again",
+            )
+            error.exit_code = Unreachable.exit_code  # as if the playbook had found it
+            raise error
+    return [effect for name in names for effect in effects_of(execution.survey, name)]

@@ -143,7 +143,8 @@ def changed_variables(before: Cluster, after: Cluster) -> dict[str, tuple[Any, A
         for cluster in (before, after)
         for name in encrypted_names(cluster.store, cluster.declaration)
     }
-    names = sorted(name for name in old.keys() | new.keys() if old.get(name) != new.get(name))
+    settings = (old.keys() | new.keys()) - {versions.CONSUL}
+    names = sorted(name for name in settings if old.get(name) != new.get(name))
     specs = {name: spec for role in _ROLES if names for name, spec in role_variables(role).items()}
     specs = {name: spec for name, spec in specs.items() if name not in may_be_secret}
     return {

@@ -14,6 +14,7 @@ from typing import Any
 from provision.agent.survey.stored import may_hold_data
 from provision.cluster import servers
 from provision.cluster.act import port_restriction
+from provision.cluster.act.creation import check_prepare, drivers_view
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
@@ -37,6 +38,7 @@ from provision.cluster.survey import (
     owner,
     swarm,
     system,
+    versions,
 )
 from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.look import (
@@ -50,7 +52,7 @@ from provision.cluster.survey.look import (
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.errors import ProvisionError
-from provision.machines.driver import ClusterSpec, Machine, MachineSpec, Progress
+from provision.machines.driver import Machine, MachineSpec, Progress
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
@@ -73,7 +75,7 @@ def plan(
     If all machines stay as they are, the plan also contains the changes of `bootstrap`.
 
     Raises:
-        UsageError: `up` would refuse the request. A cluster that needs a repair gets a warning.
+        UsageError: `up` would refuse the request. The errors of ``executable`` become warnings.
     """
     with SessionPool() as sessions, convert_no_answer():
         proposal = propose(
@@ -88,7 +90,7 @@ def plan(
             progress=progress,
         )
         try:
-            proposal = executable(proposal, sessions)
+            proposal = executable(proposal, sessions, install=install)
         except ProvisionError as obstacle:
             proposal = replace(proposal, plan=_despite(proposal, obstacle))
         result = with_dry_run(proposal, sessions) if install else proposal.plan
@@ -195,17 +197,25 @@ def propose(
     return Proposal(result, survey, cluster, present, choice, specs, failures)
 
 
-def executable(proposal: Proposal, sessions: SessionPool, wait: float = DRAIN_TIMEOUT) -> Proposal:
-    """Return a proposal with the steps and effects of its departures.
+def executable(
+    proposal: Proposal, sessions: SessionPool, *, install: bool, wait: float = DRAIN_TIMEOUT
+) -> Proposal:
+    """Return a proposal with the nodes' versions, and the steps and effects of its departures.
 
     Raises:
-        ProvisionError: the cluster needs a repair first, because it lacks a quorum or a key.
+        ProvisionError: the cluster lacks a quorum or a key, the driver refuses the machines, or
+            Consul cannot get the requested version.
     """
     result, present, cluster = proposal.plan, proposal.present, proposal.cluster
-    if present and not cluster.store.imported.exists():
-        docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(cluster.store))
-        if cluster.consul:
-            docker_tls.refuse_lost_key(consul_tls.files_of(cluster.store), consul_tls.LOST_KEY_HINT)
+    if not cluster.store.imported.exists():
+        if present:
+            refuse_lost_keys(cluster)
+        if not proposal.choice.abandoned:  # Its machines and its network are removed first.
+            check_prepare(cluster, proposal.specs)
+    if install:
+        silent = [*result.nodes("create"), *proposal.survey.silent]
+        record = versions.prepare(cluster, sessions, skip=silent, check=True)
+        proposal = replace(proposal, versions=record)
     if not (present and result.reduces):
         return proposal
     saved = Operation(inventory_plan.carry(present, cluster), sessions, lambda line: None)
@@ -216,6 +226,12 @@ def executable(proposal: Proposal, sessions: SessionPool, wait: float = DRAIN_TI
     losses = [effect for action in departures for effect in action.effects()]
     result = replace(result, effects=list(dict.fromkeys([*losses, *result.effects])))
     return replace(proposal, plan=result, departures=departures)
+
+
+def refuse_lost_keys(cluster: Cluster) -> None:
+    """Raise UsageError if new machines could not get their certificates."""
+    docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(cluster.store))
+    consul_tls.require_key(cluster)
 
 
 def _despite(proposal: Proposal, obstacle: ProvisionError) -> Plan:
@@ -300,15 +316,6 @@ def _machines(present: Cluster | None, cluster: Cluster) -> list[Machine]:
     if present is not None:
         return present.driver.machines(present.spec)
     return cluster.driver.machines(drivers_view(cluster))
-
-
-def drivers_view(cluster: Cluster) -> ClusterSpec:
-    """Return the cluster's description for drivers, without creating its key and its ID."""
-    store = cluster.store
-    identity = store.ensure_identity() if store.identity_file.exists() else "new"
-    return ClusterSpec(
-        store.name, store.directory, "", store.private_key, None, cluster.driver_options, identity
-    )
 
 
 def _with_contents(change: Change, survey: Survey) -> Change:

@@ -20,6 +20,7 @@ from provision.cluster.survey import (
 from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.model import Survey
+from provision.cluster.survey.versions import Record
 from provision.errors import ProvisionError
 from provision.machines.driver import MachineSpec, MachineState
 
@@ -102,6 +103,7 @@ class Proposal:
         specs: the machines. A new server's has the host key with which it was surveyed.
         failures: the errors of new servers that cannot be surveyed. `up` cannot adopt them.
         departures: the steps that promote, demote and remove nodes of the saved cluster.
+        versions: the record of what the nodes run, if software is to be installed.
     """
 
     plan: Plan
@@ -112,6 +114,7 @@ class Proposal:
     specs: Sequence[MachineSpec]
     failures: Mapping[str, ProvisionError]
     departures: Sequence[Action[Operation]] = ()
+    versions: Record | None = None
 
 
 def compare(

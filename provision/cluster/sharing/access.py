@@ -16,7 +16,7 @@ from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ports
 from provision.cluster.consul import rotate as consul_rotation
-from provision.cluster.credentials import docker_tls
+from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.credentials.grants import Grant, Grants
 from provision.cluster.gate.executor import Execution, execute
@@ -30,7 +30,7 @@ from provision.cluster.survey.look import look
 from provision.cluster.swarm import credentials
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.restart import configure
-from provision.errors import ProvisionError
+from provision.errors import MachineError, ProvisionError
 from provision.machines.driver import ENGINE_PORT, Progress
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
@@ -111,13 +111,17 @@ def revoke(
 
     Raises:
         UsageError: the person has no access, or the cluster is imported.
-        MachineError: Consul's secrets could not be replaced. Run the same command again.
+        MachineError: Consul is unhealthy, so nothing was changed, or its secrets could not be
+            replaced. Run the same command again.
     """
 
     def plan(execution: Execution) -> list[Step]:
         execution.operation(Operation)
         old = Grants(execution.store).find(person)
-        actions = [_Revoke(old), _update(execution, restarts=True), _EndRevocation(old, rotate)]
+        update = _update(execution, restarts=True)
+        if rotate and not update.silent:  # Otherwise, this run ends before the rotation.
+            _require_rotatable(execution, person)
+        actions = [_Revoke(old), update, _EndRevocation(old, rotate)]
         return execution.bind(actions, terminal_only=True)
 
     result: AccessChange = execute(
@@ -126,12 +130,24 @@ def revoke(
     return result
 
 
+def _require_rotatable(execution: Execution, person: str) -> None:
+    consul_tls.require_key(execution.cluster)
+    try:
+        consul_rotation.plan(execution.operation(ConsulOperation), "certs", authority=True)
+    except MachineError as error:
+        error.hint = (
+            f"{error.hint}; to lock {person} out of SSH and Docker now, use --no-rotate, and run "
+            "`provision consul rotate` later for `certs --authority`, `tokens` and `gossip`"
+        )
+        raise
+
+
 def _update(execution: Execution, *, restarts: bool) -> _UpdateNodes:
     docker_tls.refuse_lost_key(TlsFiles.of(execution.store))
     survey = look(
         execution.cluster, execution.sessions, parts=engines.PARTS, skip=execution.stopped
     )
-    return _UpdateNodes(expected=engines.restarts(survey, everywhere=restarts))
+    return _UpdateNodes(list(survey.silent), expected=engines.restarts(survey, everywhere=restarts))
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,6 +180,8 @@ class _Revoke(Action[Operation]):
 @dataclass(frozen=True, slots=True)
 class _UpdateNodes(Action[Operation]):
     """A failure on one node is reported but not raised, because the final check detects it."""
+
+    silent: Sequence[str]
 
     disturbs = False
     repairs = True  # A restart that cannot be finished must not leave a person's keys in place.

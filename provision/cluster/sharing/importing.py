@@ -91,10 +91,24 @@ def import_cluster(
     def plan(execution: Execution) -> list[Step]:
         execution.cleanup.enter_context(linked(execution.store))
         _refuse_overwrite(execution.store, bundle, take_over=take_over)
+        if take_over:
+            _require_keys(execution.store, bundle)
         return [_Import(bundle, ssh_key, take_over).bound(execution.store)]
 
     imported: Imported = execute(workspace, name, plan)
     return imported
+
+
+def _require_keys(store: ClusterStore, bundle: Bundle) -> None:
+    exported = {store.directory / path for path in bundle.files}
+    for files in (docker_tls.TlsFiles.of(store), consul_tls.files_of(store)):
+        certificate, key = files.authority
+        if certificate in exported and key not in exported and not key.exists():
+            raise UsageError(
+                f"cluster '{store.name}' cannot be taken over, because the export lacks the key "
+                f"{key.relative_to(store.directory)}",
+                hint="use another export, or run `provision cluster reclaim`",
+            )
 
 
 def announce(cluster: Cluster) -> list[str]:

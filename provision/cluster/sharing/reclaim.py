@@ -16,7 +16,7 @@ from typing import Any
 from provision.access.swarm import Member, members, node_name
 from provision.access.view import NoAnswer
 from provision.cluster import journal, ownership
-from provision.cluster.act.creation import raise_failures
+from provision.cluster.act.creation import drivers_view, raise_failures
 from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
@@ -31,7 +31,6 @@ from provision.cluster.model.declaration import (
 from provision.cluster.model.request import default_managers
 from provision.cluster.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.planning import engines
-from provision.cluster.planning.plan import drivers_view
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
 from provision.cluster.servers import find_new

@@ -28,6 +28,7 @@ from provision.machines.driver import (
     MachineState,
     Progress,
 )
+from provision.machines.releases import is_codename
 from provision.waiting import attempts
 
 if TYPE_CHECKING:
@@ -97,17 +98,26 @@ class DockerDriver:
         problem = self._engine.problem()
         return [] if problem is None else [problem]
 
-    def prepare(
-        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
+    def check_prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], replaced: Sequence[str] = ()
     ) -> None:
         if problems := self.check():
             raise unusable_engine_error(problems[0])
         check_shape(self._engine.info, specs)
-        existing = {machine.name for machine in self.machines(cluster)}
+        staying = {machine.name for machine in self.machines(cluster)}.difference(replaced)
         docker_network.check(self._engine, cluster, max((spec.index for spec in specs), default=1))
         for spec in specs:
             self._find(cluster, spec.name)
             volumes.check(self._engine, cluster, spec.name)
+        for image in sorted({spec.image or "" for spec in specs if spec.name not in staying}):
+            if image and not is_codename(image):
+                self._images.require(image)
+
+    def prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
+    ) -> None:
+        self.check_prepare(cluster, specs)  # Other clusters may have taken names or the subnet.
+        existing = {machine.name for machine in self.machines(cluster)}
         if note := disk_note(self._engine.info, specs):
             progress("", f"note: {note}")
         # Existing machines do not need their image, which may have been removed or superseded.

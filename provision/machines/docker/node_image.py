@@ -152,7 +152,7 @@ class NodeImages:
         """
         release = requested or DEFAULT_RELEASE
         if not is_codename(release):
-            return self._check_image(release)
+            return self.require(release)
         name = self.name(release)
         if self._exists(name):
             return name
@@ -171,7 +171,7 @@ class NodeImages:
             return release
         return image_name(release, self._recipe, possible_mirrors())
 
-    def _check_image(self, name: str) -> str:
+    def require(self, name: str) -> str:
         """Return the name of an image if it exists and is a node image."""
         from docker.errors import ImageNotFound
 

@@ -75,6 +75,14 @@ def ensure(
     return image.box
 
 
+def require_usable(image: Image, provider: str) -> None:
+    """Raise those UsageErrors of ``ensure`` that need no download and no conversion."""
+    if image.kind != "name" and not find(image, provider):
+        _require_convertible(image, provider)
+        if image.path is not None:
+            _file_of(image, lambda _machine, _line: None)
+
+
 def problem(image: Image, provider: str) -> str | None:
     """Return why the box of a release or of a name is not available, with the solution."""
     has_catalog = "://" in image.box or os.environ.get("VAGRANT_SERVER_URL")

@@ -96,6 +96,21 @@ class VagrantDriver:
         problem = obstacle(choose_provider(self._options, specs, subnet)[0], specs, subnet)
         return [problem] if problem else []
 
+    def check_prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], replaced: Sequence[str] = ()
+    ) -> None:
+        sizes.check(specs)
+        folder = ShapeFolder(cluster)
+        shape = folder.read()
+        if shape and "public_key" not in shape:  # ``prepare`` discards this killed run's subnets.
+            return
+        shape = shape or first_shape(cluster, self._options, lambda _machine, _line: None, specs)
+        self._refuse_conflicts(shape, specs)
+        new = [spec for spec in specs if spec.name in replaced or not folder.host_keys(spec.name)]
+        if shape["provider"] != "docker":
+            for image in dict.fromkeys(spec.image for spec in new):
+                boxes.require_usable(vagrant_image.parse(image), shape["provider"])
+
     def prepare(
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
     ) -> None:
@@ -120,12 +135,8 @@ class VagrantDriver:
         folder = ShapeFolder(cluster)
         with self._shape_lock:
             shape = folder.read() or self._reserve_networks(cluster, specs, progress)
-            refuse_other_hypervisor(shape, self._options)
+            self._refuse_conflicts(shape, specs)  # before a download
             entries = {entry["name"]: entry for entry in shape["machines"]}
-            for spec in specs:
-                if spec.name not in entries:
-                    self._require_unused(shape["provider"], spec.name)
-                subnets.address(subnets.parse(shape["subnet"]), spec.index)  # before a download
             box_names: dict[str | None, str] = {}
             for spec in specs:
                 survivors.reattach(folder, shape["provider"], spec.name)
@@ -277,12 +288,18 @@ class VagrantDriver:
             folder.write(shape)
         return shape
 
-    def _require_unused(self, provider: str, name: str) -> None:
-        if vagrant_provider.exists(provider, name):
-            raise UsageError(
-                f"{provider} already has a machine or disk {name} that provision did not create",
-                hint="use another name with --cluster, or remove it",
-            )
+    def _refuse_conflicts(self, shape: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
+        """Raise UsageError unless the machines fit the cluster's hypervisor and subnet."""
+        refuse_other_hypervisor(shape, self._options)
+        provider, known = shape["provider"], {entry["name"] for entry in shape["machines"]}
+        for spec in specs:
+            if spec.name not in known and vagrant_provider.exists(provider, spec.name):
+                raise UsageError(
+                    f"{provider} already has a machine or disk {spec.name} that provision did not "
+                    "create",
+                    hint="use another name with --cluster, or remove it",
+                )
+            subnets.address(subnets.parse(shape["subnet"]), spec.index)
 
     def _require_shape(self, cluster: ClusterSpec, name: str) -> dict[str, Any]:
         shape = ShapeFolder(cluster).read()

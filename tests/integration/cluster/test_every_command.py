@@ -169,6 +169,13 @@ def test_dry_runs_change_nothing(lab):
     # These use the real driver or playbooks. The simulator covers the other commands.
     for line in ("up --nodes 1", "down", "node replace 2", "drill restore"):
         assert lab(f"{line} --check").endswith("dry run: nothing was changed")
+    for option, reason in (
+        ("--memory 99999999", "this host has"),
+        ("--image provision-absent:1", "has no image"),
+    ):
+        words = f"machine create --driver docker {option} {lab.cluster}-extra".split()
+        for check in (["--check"], []):
+            assert reason in lab.run(*words, *check, expect=2).stderr
     assert snapshot() == before
     lab("docker service rm db")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 
+from provision.errors import UsageError
 from provision.machines import driver
 from tests.unit.safeguards.machines import Machine
 
@@ -17,8 +18,12 @@ class Driver:
     def check(self):
         return []
 
+    def check_prepare(self, cluster, specs, replaced=()):
+        if (self.lab.folder / "full").exists():
+            raise UsageError("the machines do not fit on this host")
+
     def prepare(self, cluster, specs, progress):
-        pass
+        self.check_prepare(cluster, specs)
 
     def subnet(self, cluster):
         return None

@@ -16,17 +16,22 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.project import project_folders, workspace
+from provision.cluster.project import project_folders, project_roles, workspace
+from provision.cluster.survey import versions
 from provision.cluster.survey.changes import Change
+from provision.cluster.survey.network_check import MTU_VARIABLE
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore
+from provision.verify.checks import consul
 from tests.dry_runs import CHANGING, ON_REAL_NODES, Thing, command_of, unannounced
 from tests.examples import IS_FULL_SIZE
+from tests.unit.safeguards.driver import Driver
 from tests.unit.safeguards.lab import DB
 
 pytestmark = pytest.mark.usefixtures("repository")
 
 WEB = {"image": "web:1"}
+PREPARE_VERSIONS = versions.prepare  # The simulation replaces it.
 
 
 def leave_the_swarm(lab):
@@ -59,7 +64,7 @@ def publish_updates(lab):
 
 def release_consul(lab):
     lab.consul_answers["/v1/agent/self"] = {"Config": {"Version": "2.0.2"}}
-    lab.consul_answers["/v1/status/leader"] = f"{lab[1].address}:8300"
+    elect_a_consul_leader(lab)
     Path("consul").write_text("#!Consul v2.0.3")
 
 
@@ -77,6 +82,49 @@ def return_the_old_manager(lab):
     lab[2].power(on=True)
 
 
+def stop_the_manager(lab):
+    lab[1].power(on=False)
+
+
+def stop_a_worker(lab):
+    lab[3].power(on=False)
+
+
+def fill_the_host(lab):
+    (lab.folder / "full").touch()
+
+
+def lose_dockers_key(lab):
+    docker_tls.TlsFiles.of(lab.store).authority[1].unlink()
+
+
+def lose_consuls_key(lab):
+    consul_tls.files_of(lab.store).authority[1].unlink()
+
+
+def break_consul(lab):
+    lab.failing_checks.append(consul.leader.name)
+
+
+def copy_an_old_role(lab):
+    marker = Path("roles", "docker", project_roles.MARKER)
+    marker.parent.mkdir(parents=True)
+    marker.write_text("0\n")
+
+
+def lose_the_secrets(lab):
+    lab.store.secrets.unlink()
+
+
+def elect_a_consul_leader(lab):
+    lab.consul_answers["/v1/kv/provision/probe/quorum"] = True
+    lab.consul_answers["/v1/status/leader"] = f"{lab[1].address}:8300"
+
+
+def declare(variables):
+    return lambda lab: lab.store.secrets.with_name("own.yml").write_text(variables)
+
+
 VALID = {
     "bootstrap": (),
     "cluster backup --keep-last 1": (),
@@ -88,6 +136,7 @@ VALID = {
     "cluster restore --service shop_db --yes": ("cluster backup",),
     "cluster restore --yes": ("cluster backup", leave_the_swarm),
     "cluster revoke ann --no-rotate": (grant_access,),
+    "cluster revoke ann --rotate": (grant_access,),
     "consul restore snapshot --yes": (),
     "consul rotate gossip": (),
     "consul upgrade --file consul": (release_consul,),
@@ -164,6 +213,7 @@ consul upgrade --version nonsense
 consul upgrade --file garbage
 deploy example nosuch
 deploy prune 'no name'
+deploy rm '' --yes
 deploy rollback shop --to 9
 deploy stack shop -c garbage
 down --forget --yes
@@ -212,11 +262,39 @@ up --managers 9
 up --driver nosuch
 """.strip().splitlines()
 
-WITHOUT_WRONG_ARGUMENTS = {
-    *("deploy rm", "recover consul", "start", "stop", "swarm autolock", "swarm rotate-ca"),
-    *("swarm rotate-tokens", "swarm unlock", "swarm upgrade"),
+CREATE = "machine create --driver fake lab-solo"
+REPLACE = "node replace 3 --yes --delete-volumes"
+CONFIGURE = ("machine provision lab-node-3", "machine regenerate-certs --force lab-node-3")
+
+INVALID_STATES = {
+    "do not fit": (
+        [fill_the_host],
+        [CREATE, REPLACE, "up --nodes 4", "up --nodes 2 --yes --delete-volumes"],
+    ),
+    "not a version of Consul": ([declare("consul_version: newest")], [REPLACE, "up"]),
+    "cannot be 'wide'": ([declare(f"{MTU_VARIABLE}: wide")], [REPLACE, "bootstrap"]),
+    "use --no-rotate": ([grant_access, break_consul], ["cluster revoke ann --rotate"]),
+    "machine start lab-node-3": (
+        [stop_a_worker],
+        [*CONFIGURE, "machine regenerate-certs --force --client-certs lab-node-1"],
+    ),
+    "lab-node-1": (
+        [stop_the_manager],
+        ["swarm autolock on", "swarm rotate-ca", "swarm rotate-tokens", "swarm upgrade"],
+    ),
+    "has a quorum": ([elect_a_consul_leader], ["recover consul --yes"]),
+    "cluster reclaim": ([lose_the_secrets], ["start", "stop", "swarm unlock"]),
+    "tls/ca.pem is missing": ([lose_dockers_key], [CREATE, REPLACE, *CONFIGURE, "up"]),
+    "consul/ca.pem is missing": (
+        [grant_access, lose_consuls_key],
+        [CREATE, REPLACE, "cluster revoke ann --rotate", "up"],
+    ),
+    "the export lacks the key": (
+        [lose_dockers_key, "cluster export export"],
+        ["cluster import export --take-over"],
+    ),
 }
-"""The commands that accept whatever their parser accepts. Only a cluster's state stops them."""
+"""Maps a part of an error to the steps that cause it, and to the command lines that get it."""
 
 DESTROYING = (
     *("down", "up --nodes 2", "node remove", "node replace", "machine rm", "service rm"),
@@ -227,8 +305,8 @@ DESTROYING = (
 
 TROUBLES = {
     "no swarm": leave_the_swarm,
-    "a stopped manager": lambda lab: lab[1].power(on=False),
-    "a stopped worker": lambda lab: lab[3].power(on=False),
+    "a stopped manager": stop_the_manager,
+    "a stopped worker": stop_a_worker,
 }
 TROUBLED = list(product([line for line in VALID if "image push" not in line], TROUBLES))
 """A push reports a missing node, but does not refuse: the other nodes get the image."""
@@ -274,8 +352,8 @@ def pack(path, mode, documents):
             archive.add(name)
 
 
-def prepare(lab, line):
-    for step in VALID[line]:
+def prepare(lab, steps):
+    for step in steps:
         step(lab) if callable(step) else lab.run(step)
     lab.sleep(60)
 
@@ -333,13 +411,14 @@ def assert_refused_to_another_project(lab, line):
 
 def test_no_command_is_left_out():
     assert set(map(command_of, VALID)) == CHANGING
-    assert set(map(command_of, INVALID)) == CHANGING - WITHOUT_WRONG_ARGUMENTS
+    refused = [*INVALID, *(line for _, lines in INVALID_STATES.values() for line in lines)]
+    assert set(map(command_of, refused)) == CHANGING
     assert all(any(line.startswith(start) for line in VALID) for start in DESTROYING)
 
 
 @pytest.mark.parametrize("line", VALID)
 def test_all_effects_are_announced_and_guarded(lab, line):
-    prepare(lab, line)
+    prepare(lab, VALID[line])
     before = set(things(lab))
     with untouched(lab):
         plan = lab.run(f"{line} --check")
@@ -359,10 +438,42 @@ def test_a_dry_run_refuses_invalid_arguments_as_the_command_does(lab):
             assert dry[0] and refusal(lab, line) == dry, line
 
 
+@pytest.mark.parametrize("reason", INVALID_STATES)
+def test_a_dry_run_refuses_an_invalid_state_as_the_command_does(lab, reason, monkeypatch):
+    monkeypatch.setattr(versions, "prepare", PREPARE_VERSIONS)
+    monkeypatch.setattr(versions, "survey", lambda *_: {})
+    steps, lines = INVALID_STATES[reason]
+    prepare(lab, steps)
+    with untouched(lab):
+        for line in lines:
+            code, error = refusal(lab, f"{line} --check")
+            assert code and reason in error, line
+            assert refusal(lab, line) == (code, error), line
+    if "up" in map(command_of, lines):
+        assert reason in lab.attempt("plan")[1]
+
+
+def test_a_driver_needs_no_dry_run(lab, monkeypatch):
+    class Plain(Driver):
+        check_prepare = None
+
+        def prepare(self, cluster, specs, progress):
+            pass
+
+    monkeypatch.setattr(Cluster.open(lab.store.root, "lab").driver, "__class__", Plain)
+    lab.run("up --nodes 4")
+    assert lab[4].is_on
+
+
+def test_a_stopped_node_does_not_delay_a_revocation_on_the_others(lab):
+    prepare(lab, [grant_access, stop_a_worker, break_consul])
+    assert "revoke the access of ann" in lab.run("cluster revoke ann --rotate --check")
+
+
 @pytest.mark.scaled
 @pytest.mark.parametrize(("line", "trouble"), TROUBLED[:: 1 if IS_FULL_SIZE else 40])
 def test_a_dry_run_refuses_a_troubled_cluster_as_the_command_does(lab, line, trouble):
-    prepare(lab, line)
+    prepare(lab, VALID[line])
     TROUBLES[trouble](lab)
     with untouched(lab):
         if (dry := refusal(lab, f"{line} --check"))[0]:
@@ -370,3 +481,4 @@ def test_a_dry_run_refuses_a_troubled_cluster_as_the_command_does(lab, line, tro
     if not dry[0] and command_of(line) not in ON_REAL_NODES:
         code, error = refusal(lab, line)
         assert code != UsageError.exit_code, error  # A step may still fail.
+        assert "nothing was changed" not in error

@@ -168,6 +168,31 @@ def test_a_cluster_without_a_box_releases_its_subnet(cluster: ClusterSpec, fakes
     assert driver.subnet(cluster) is None
 
 
+@pytest.mark.usefixtures("fakes")
+@pytest.mark.parametrize(
+    "wrong", [{"cpus": 0.5}, {"memory": 10**8}, {"image": "gone.qcow2"}, {"index": 999}]
+)
+def test_a_check_refuses_what_preparing_refuses(cluster: ClusterSpec, wrong) -> None:
+    driver = VagrantDriver({"provider": "libvirt"})
+    specs = [MachineSpec("lab-node-1", **{"index": 1, "cpus": 1, "memory": 512} | wrong)]
+    with pytest.raises(UsageError) as early:
+        driver.check_prepare(cluster, specs)
+    assert not list(cluster.directory.iterdir())
+    with pytest.raises(UsageError) as late:
+        driver.prepare(cluster, specs, quiet)
+    assert early.value.message == late.value.message
+
+
+@pytest.mark.usefixtures("fakes")
+def test_a_replaced_machine_needs_its_image_again(cluster: ClusterSpec) -> None:
+    driver = prepared_driver(cluster, "lab-node-1")
+    ShapeFolder(cluster).pin("lab-node-1", [KEY])
+    specs = [MachineSpec("lab-node-1", 1, 1, 512, image="gone.box")]
+    driver.check_prepare(cluster, specs)
+    with pytest.raises(UsageError, match="does not exist"):
+        driver.check_prepare(cluster, specs, replaced=["lab-node-1"])
+
+
 def test_create_pins_the_machines_host_keys(cluster: ClusterSpec, fakes: Fakes, sshd: int) -> None:
     fakes.answer(
         "vagrant ssh-config",
