@@ -79,6 +79,7 @@ def change_cluster(
     def steps(execution: Execution) -> Sequence[Step]:
         require_readable(execution.cluster)
         operation = execution.operation(kind, complete=complete)
+        consul_tls.require_key(execution.cluster)
         if not execution.check:
             consul_tls.ensure(execution.cluster)
         return plan(operation)

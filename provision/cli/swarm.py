@@ -189,7 +189,10 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     If the upgrade of a node fails, fix the cause and run this command again to continue.
     """
     from provision.access.swarm import answering_manager, members
+    from provision.cluster.credentials import consul_tls
     from provision.cluster.operation import SwarmOperation
+    from provision.cluster.ownership import require_owner
+    from provision.cluster.project.project_roles import copies_for
     from provision.cluster.swarm.upgrade import available, steps_before_plan, swarm_steps
 
     header, shown = ("NODE", "ROLE", "DOCKER", "CHANGES"), list[Sequence[str]]()
@@ -207,12 +210,20 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
         _change(ctx, show_and_plan)
     # This needs no lock, and works on an imported cluster.
     with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
+        cluster = operation.cluster
+        is_home = not cluster.store.imported.exists()
+        if check and is_home:
+            require_owner(cluster, operation.sessions, check=True)
+            consul_tls.require_key(cluster)
         if check and (first := steps_before_plan(operation)):
             describe([step.bound(operation) for step in first], click.echo)
         elif check:
             upgrades = available(operation)
             try:
-                describe([step.bound(operation) for step in plan(operation, upgrades)], click.echo)
+                actions = plan(operation, upgrades)
+                if actions and is_home:
+                    copies_for(cluster.store)
+                describe([action.bound(operation) for action in actions], click.echo)
             finally:
                 table(header, [upgrade.row() for upgrade in upgrades])
         else:

@@ -30,6 +30,8 @@ class RunPlaybook(Action[Operation]):
     limit: Sequence[str] = ()
     hint: str = ""
 
+    plays = True
+
     def describe(self) -> str:
         nodes = ", ".join(self.limit) or "all nodes"
         return self.purpose or f"run the playbook {self.playbook} on {nodes}"

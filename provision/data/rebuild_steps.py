@@ -142,6 +142,7 @@ class SetUp(Action[Rebuilding]):
     arguments: Mapping[str, Any]
 
     reach = Reach.OWNERSHIP
+    plays = True
 
     def describe(self) -> str:
         return f"set up {self.machines}"

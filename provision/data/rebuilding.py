@@ -19,7 +19,7 @@ from provision.cluster.act.steps import Step
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.planning.plan import propose
+from provision.cluster.planning.plan import propose, require_creatable
 from provision.cluster.planning.proposal import Proposal
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import surviving_disks
@@ -96,6 +96,7 @@ def rebuild(
         )
         if "data" not in completed:
             _refuse_swarms(proposal, saved.backup)
+        require_creatable(proposal)
         details, files = rebuilding.details(), saved.files
         if saved.backup.entry.cluster != name:
             files, omitted = copied_settings.for_copy(saved)

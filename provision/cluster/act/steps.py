@@ -50,6 +50,7 @@ class Step:
     repairs: bool = False
     look_again: Callable[[], Sequence[Effect]] = tuple
     dry_run: Callable[[], Any] | None = None
+    plays: bool = False
 
 
 Context = TypeVar("Context")
@@ -76,6 +77,11 @@ class Action(ABC, Generic[Context]):
     reach: ClassVar[Reach] = Reach.NODES
     disturbs: ClassVar[bool] = True
     repairs: ClassVar[bool] = False
+
+    @property
+    def plays(self) -> bool:
+        """Whether it runs a shipped playbook, so that the project's roles have to be usable."""
+        return False
 
     @abstractmethod
     def describe(self) -> str:
@@ -110,6 +116,7 @@ class Action(ABC, Generic[Context]):
             self.disturbs,
             self.repairs,
             partial(self.look_again, context),
+            plays=self.plays,
         )
 
 

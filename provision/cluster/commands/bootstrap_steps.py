@@ -139,6 +139,8 @@ class Form(BootstrapStep):
 
     has_check_mode = True
 
+    plays = True
+
     def describe(self) -> str:
         return f"form {' and '.join(self.parts)}"
 

@@ -196,6 +196,7 @@ class Rebuild(Action[tuple[Execution, CommandOutput]]):
     parts: Sequence[str]
 
     repairs = True
+    plays = True
 
     def describe(self) -> str:
         return f"create {self.node} again, and let it join the cluster"

@@ -74,6 +74,8 @@ class UpgradeAgent(Action[Operation]):
     variables: Mapping[str, object] = field(repr=False)
     is_first: bool
 
+    plays = True
+
     def describe(self) -> str:
         return f"upgrade Consul on {self.node.name} from {self.old} to {self.new}"
 

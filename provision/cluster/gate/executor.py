@@ -20,6 +20,7 @@ from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.gate import caller, other_project, unfinished
 from provision.cluster.gate.cluster_lock import ClusterLock, Managers, NoManager
 from provision.cluster.operation import Operation, convert_no_answer
+from provision.cluster.project.project_roles import copies_for
 from provision.cluster.survey import owner
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
@@ -215,6 +216,9 @@ class Execution:
         reach = {step.reach for step in self.steps}
         if reach - {Reach.WORKSPACE}:
             self.store.require_home()
+        if any(step.plays for step in self.steps):
+            is_saved = self.store.state_file.exists()
+            copies_for(self.store, self.cluster.project.folder if is_saved else None)
         if Reach.OWNERSHIP in reach:
             return
         if Reach.NODES in reach:

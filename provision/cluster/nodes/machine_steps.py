@@ -85,7 +85,11 @@ class Start(_MachineAction):
                     f"warning: {grant.name} may still have access to {', '.join(self.names)}; run "
                     f"`provision cluster revoke {grant.name}` again"
                 )
-        issued = docker_tls.ensure(cluster).servers
+        try:
+            issued = docker_tls.ensure(cluster).servers
+        except UsageError as error:  # Only running machines can get a new authority.
+            operation.progress(f"warning: {error.message}; {error.hint}")
+            issued = ()
         raise_failures(failures, "could not be started")
         if renewed := [name for name in self.names if name in issued]:
             operation.progress(
@@ -102,6 +106,10 @@ class IssueCertificates(NodeAction):
     client: bool = False
 
     repairs = True
+
+    @property
+    def plays(self) -> bool:
+        return bool(self.renew)
 
     def describe(self) -> str:
         if not self.renew:

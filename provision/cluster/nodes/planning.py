@@ -131,7 +131,8 @@ def plan_membership(snapshot: Snapshot, request: Request) -> Plan:
         declaration = declaration.without(name)
         plan += [Forget([name], declaration)]
     effects.refuse_stranded(snapshot.survey, leaving)
-    return [*plan, steps.UpdateRemaining()] if leaving else plan
+    update = steps.UpdateRemaining(plays=snapshot.state.consul is not None)
+    return [*plan, update] if leaving else plan
 
 
 def plan_replacement(

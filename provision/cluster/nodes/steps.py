@@ -227,7 +227,10 @@ class Leave(NodeAction):
             operation.progress(f"{node.name}: left Consul")
 
 
+@dataclass(frozen=True)
 class UpdateRemaining(NodeAction):
+    plays: bool = False
+
     def describe(self) -> str:
         return "update the remaining nodes"
 

@@ -62,6 +62,8 @@ class Reboot(Action[Operation]):
     node: str
     reason: str = ""
 
+    plays = True
+
     def describe(self) -> str:
         return "reboot" if self.reason else "reboot if necessary"
 

@@ -196,6 +196,8 @@ class Install(SetupStep):
     playbook: str
     names: Sequence[str] = ()
 
+    plays = True
+
     def describe(self) -> str:
         return f"run the playbook {self.playbook} on {', '.join(self.names) or 'all nodes'}"
 

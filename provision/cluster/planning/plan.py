@@ -208,10 +208,7 @@ def executable(
     """
     result, present, cluster = proposal.plan, proposal.present, proposal.cluster
     if not cluster.store.imported.exists():
-        if present:
-            refuse_lost_keys(cluster)
-        if not proposal.choice.abandoned:  # Its machines and its network are removed first.
-            check_prepare(cluster, proposal.specs)
+        require_creatable(proposal)
     if install:
         silent = [*result.nodes("create"), *proposal.survey.silent]
         record = versions.prepare(cluster, sessions, skip=silent, check=True)
@@ -226,6 +223,14 @@ def executable(
     losses = [effect for action in departures for effect in action.effects()]
     result = replace(result, effects=list(dict.fromkeys([*losses, *result.effects])))
     return replace(proposal, plan=result, departures=departures)
+
+
+def require_creatable(proposal: Proposal) -> None:
+    """Raise UsageError if the machines could not be created, or not get their certificates."""
+    if proposal.present:
+        refuse_lost_keys(proposal.cluster)
+    if not proposal.choice.abandoned:  # Its machines and its network are removed first.
+        check_prepare(proposal.cluster, proposal.specs)
 
 
 def refuse_lost_keys(cluster: Cluster) -> None:

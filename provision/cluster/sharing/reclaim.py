@@ -193,6 +193,8 @@ class _RegainConsul(Action[_Context]):
 
 @dataclass(frozen=True, slots=True)
 class _RegainDocker(Action[_Context]):
+    plays = True
+
     def describe(self) -> str:
         return "save the swarm's unlock key, and give the Engines new certificates"
 

@@ -48,6 +48,10 @@ class Maintain(Action[Operation]):
 
     repairs = True
 
+    @property
+    def plays(self) -> bool:
+        return any(step.plays for step in self.work)
+
     def describe(self) -> str:
         work = ", ".join(step.describe() for step in self.work)
         return f"take {self.node} out of service, {work}, and bring it back"
@@ -98,6 +102,7 @@ class ConfigureEngines(Action[Operation]):
     wait: float = DRAIN_TIMEOUT
 
     repairs = True
+    plays = True
 
     def describe(self) -> str:
         nodes = ", ".join(self.names) or "all nodes"

@@ -283,12 +283,20 @@ INVALID_STATES = {
         ["swarm autolock on", "swarm rotate-ca", "swarm rotate-tokens", "swarm upgrade"],
     ),
     "has a quorum": ([elect_a_consul_leader], ["recover consul --yes"]),
-    "cluster reclaim": ([lose_the_secrets], ["start", "stop", "swarm unlock"]),
+    "cluster reclaim": ([lose_the_secrets], ["start", "stop", "swarm unlock", "swarm upgrade"]),
     "tls/ca.pem is missing": ([lose_dockers_key], [CREATE, REPLACE, *CONFIGURE, "up"]),
     "consul/ca.pem is missing": (
         [grant_access, lose_consuls_key],
-        [CREATE, REPLACE, "cluster revoke ann --rotate", "up"],
+        [CREATE, REPLACE, "cluster revoke ann --rotate", "up", "bootstrap", "node pause 3"],
     ),
+    "is not a copy of this release's role": (
+        [publish_updates, copy_an_old_role],
+        [
+            *(CREATE, REPLACE, *CONFIGURE, "bootstrap", "cluster grant ann", "node promote 3"),
+            *("consul rotate gossip", "machine upgrade 3", "node upgrade --yes", "swarm upgrade"),
+        ],
+    ),
+    "on this host": (["cluster backup", leave_the_swarm, fill_the_host], ["cluster restore --yes"]),
     "the export lacks the key": (
         [lose_dockers_key, "cluster export export"],
         ["cluster import export --take-over"],
@@ -307,6 +315,8 @@ TROUBLES = {
     "no swarm": leave_the_swarm,
     "a stopped manager": stop_the_manager,
     "a stopped worker": stop_a_worker,
+    "lost keys": lambda lab: prepare(lab, [lose_dockers_key, lose_consuls_key]),
+    "an old role": copy_an_old_role,
 }
 TROUBLED = list(product([line for line in VALID if "image push" not in line], TROUBLES))
 """A push reports a missing node, but does not refuse: the other nodes get the image."""
@@ -453,6 +463,12 @@ def test_a_dry_run_refuses_an_invalid_state_as_the_command_does(lab, reason, mon
         assert reason in lab.attempt("plan")[1]
 
 
+def test_a_machine_starts_without_dockers_key_and_gets_a_new_authority(lab):
+    prepare(lab, [stop_a_worker, lose_dockers_key])
+    assert "warning: the key of the certificate authority" in lab.run("machine start 3")
+    lab.run("machine regenerate-certs --force --client-certs 3")
+
+
 def test_a_driver_needs_no_dry_run(lab, monkeypatch):
     class Plain(Driver):
         check_prepare = None
@@ -471,7 +487,7 @@ def test_a_stopped_node_does_not_delay_a_revocation_on_the_others(lab):
 
 
 @pytest.mark.scaled
-@pytest.mark.parametrize(("line", "trouble"), TROUBLED[:: 1 if IS_FULL_SIZE else 40])
+@pytest.mark.parametrize(("line", "trouble"), TROUBLED[:: 1 if IS_FULL_SIZE else 61])
 def test_a_dry_run_refuses_a_troubled_cluster_as_the_command_does(lab, line, trouble):
     prepare(lab, VALID[line])
     TROUBLES[trouble](lab)
