@@ -32,7 +32,7 @@ from provision.cluster.project.project_links import linked
 from provision.cluster.survey import versions
 from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.consent import Consent
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.errors import UsageError
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.terminal import quantity

@@ -19,7 +19,7 @@ from provision.cluster.placement import returning, rules
 from provision.cluster.placement.updates import update
 from provision.cluster.survey.changes import Effect
 from provision.cluster.swarm import restore as swarm_restore
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT, latest_error
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT, latest_error
 from provision.cluster.swarm.recovery_steps import LeadAlone, PinToData
 from provision.cluster.swarm.restore_steps import EndRestore
 from provision.data.contents import Backup

@@ -23,7 +23,7 @@ from provision.cluster.model.shape import Shape, request_of
 from provision.cluster.operation import Operation
 from provision.cluster.placement import hold
 from provision.cluster.planning.proposal import Plan, compare
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.cluster.swarm.restart import restart_engines
 from provision.errors import MachineError
 from provision.machines.store import ClusterState, ClusterStore

@@ -31,5 +31,6 @@ MOVED = (
         for name in _DATA.split()
     }
     | {"provision.cluster.swarm.data_homes": "provision.cluster.placement.restored"}
+    | {"provision.cluster.swarm.placement": "provision.cluster.swarm.drain"}
 )
 """Maps each old name of a module to today's."""

@@ -36,7 +36,7 @@ from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
 from provision.cluster.swarm import aftercare, departure
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.commands import evacuation
 from provision.errors import UsageError
 from provision.machines.driver import Progress

@@ -12,7 +12,7 @@ from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order
 from provision.cluster.swarm import commands
-from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.upgrade import (
     PackageChange,
     Upgrade,

@@ -27,7 +27,7 @@ from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.cluster.survey import network_check
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.comeback import interrupted
-from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.drain import look_at
 from provision.errors import Unreachable, UsageError
 from provision.report.command_output import CommandOutput
 from provision.verify.checks import network_agents

@@ -32,7 +32,7 @@ from provision.cluster.planning.plan import refuse_lost_keys
 from provision.cluster.survey import effects, versions
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.model import Survey, Volume
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.cluster.swarm.state import data_root
 from provision.cluster.up import up
 from provision.errors import MachineError, UsageError

@@ -17,7 +17,7 @@ from provision.cluster.operation import PRECHECK_TIMEOUT, all_checks
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
-from provision.cluster.swarm.placement import Slot
+from provision.cluster.swarm.drain import Slot
 from provision.terminal import clean
 from provision.verify.checks.base import Check
 from provision.verify.checks.workload import Workload, remove_labelled

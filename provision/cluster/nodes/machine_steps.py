@@ -20,7 +20,7 @@ from provision.cluster.nodes.steps import NodeAction, named
 from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import of_power_off
-from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.restart import configure
 from provision.errors import ProvisionError, UsageError
 

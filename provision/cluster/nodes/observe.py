@@ -15,7 +15,7 @@ from provision.cluster.operation import Operation
 from provision.cluster.survey.look import look, look_at_machines, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import departure as swarm_departure
-from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.drain import look_at
 from provision.errors import MachineError
 from provision.machines.driver import MachineState
 from provision.transport.session import Sessions

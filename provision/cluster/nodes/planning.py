@@ -22,7 +22,7 @@ from provision.cluster.survey.effects import Disposal, of_ended_tasks, of_power_
 from provision.cluster.survey.interruption import of_tasks
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates, services_with_data
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.errors import MachineError, UsageError
 
 Plan = list[Action[Operation]]

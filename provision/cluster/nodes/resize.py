@@ -20,7 +20,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
 from provision.cluster.swarm import rolling
 from provision.cluster.swarm.comeback import interrupted
-from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.restart import resume
 from provision.cluster.swarm.restart_steps import Maintain
 from provision.errors import UsageError

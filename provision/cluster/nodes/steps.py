@@ -19,7 +19,7 @@ from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import Disposal, of_ended_tasks
 from provision.cluster.swarm import aftercare
 from provision.cluster.swarm import departure as swarm_departure
-from provision.cluster.swarm.placement import apply_availability, drain, look_at
+from provision.cluster.swarm.drain import apply_availability, drain, look_at
 from provision.errors import MachineError
 from provision.machines.driver import Progress
 from provision.terminal import clean
@@ -91,7 +91,7 @@ class Activate(_SetAvailability):
 
 @dataclass(frozen=True)
 class Drain(_SetAvailability):
-    """Drain a node; see ``placement.drain``. With a ``disposal``, it is about to leave."""
+    """Drain a node; see ``swarm.drain``. With a ``disposal``, it is about to leave."""
 
     wait: float | None
     staying: Collection[str] = ()

@@ -27,7 +27,7 @@ from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import of_temporary_containers
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT, look_at
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT, look_at
 from provision.cluster.swarm.restart import configure
 from provision.errors import MachineError
 from provision.machines.driver import MachineSpec, Progress

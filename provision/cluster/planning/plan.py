@@ -50,7 +50,7 @@ from provision.cluster.survey.look import (
     with_disks,
 )
 from provision.cluster.survey.model import Survey
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.errors import ProvisionError
 from provision.machines.driver import Machine, MachineSpec, Progress
 from provision.machines.store import ClusterStore

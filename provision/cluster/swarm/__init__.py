@@ -1,4 +1,4 @@
-"""Operate a swarm: membership, placement of tasks, backups, upgrades and recovery.
+"""Operate a swarm: membership, drains, backups, upgrades and recovery.
 
 ``members`` reads the swarm's nodes from a manager, and ``state`` reads and writes the data that a
 manager keeps on its disk. The other modules implement the commands.

@@ -17,7 +17,7 @@ from provision.agent import restart as agent
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.placement import hold
 from provision.cluster.swarm.autolock import has_lost_networks, unlock
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, idle_tasks, latest_error
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, idle_tasks, latest_error
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
 from provision.verify.checks.swarm import RESTART_LABEL

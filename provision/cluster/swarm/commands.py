@@ -9,7 +9,7 @@ from provision.access.swarm import answering_manager
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import autolock, credentials
-from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.restart_steps import UnlockManagers, effects_of
 from provision.errors import UsageError
 

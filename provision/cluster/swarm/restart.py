@@ -35,7 +35,7 @@ from provision.cluster.survey.restart import (
 )
 from provision.cluster.swarm import autolock
 from provision.cluster.swarm.comeback import Returning, bring_back, interrupted
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
 from provision.errors import MachineError, ProvisionError
 from provision.runner.events import Event, HostFinished
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL

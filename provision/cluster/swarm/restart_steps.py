@@ -17,7 +17,7 @@ from provision.cluster.survey.effects import of_temporary_containers
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm import restart
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT, look_at
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT, look_at
 from provision.errors import ProvisionError
 
 

@@ -29,7 +29,7 @@ from provision.cluster.survey.restart import in_order, is_idle
 from provision.cluster.swarm import autolock, rolling
 from provision.cluster.swarm.backup import SaveState
 from provision.cluster.swarm.comeback import interrupted
-from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.restart_steps import FinishRestarts, Maintain
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.threads import ThreadPool

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from provision.access.homes import data_of, replicas
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.planning.placement import Group, Plan, data_effect, switch
 from provision.data.snapshot import Snapshot
 from provision.data.steps.placing import Reserve, SetHomes, Start, Transfer

@@ -13,7 +13,7 @@ from provision.cluster.operation import Operation
 from provision.cluster.placement import rules
 from provision.cluster.placement.rules import candidates
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.contents import kind_of
 from provision.data.snapshot import Snapshot, declared_mounts
 from provision.data.steps.placing import Follow, SetHomes, Start, Stop, Switch, Tie

@@ -12,7 +12,7 @@ from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.cluster.placement import pins
 from provision.cluster.placement.rules import allowed
-from provision.cluster.swarm.placement import latest_error
+from provision.cluster.swarm.drain import latest_error
 from provision.data.observe import observe
 from provision.data.snapshot import Snapshot
 from provision.errors import MachineError

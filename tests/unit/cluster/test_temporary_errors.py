@@ -11,7 +11,7 @@ from provision.cluster.consul import rotate
 from provision.cluster.consul.upgrade import _version_error
 from provision.cluster.drills.writers import KvWriter
 from provision.cluster.swarm import credentials
-from provision.cluster.swarm.placement import pending_moves
+from provision.cluster.swarm.drain import pending_moves
 from provision.verify.checks.base import (
     ClusterView,
     HttpRequest,

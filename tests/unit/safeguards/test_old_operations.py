@@ -13,7 +13,7 @@ from provision.cluster.act.steps import carry_out
 from provision.cluster.credentials import consul_tls
 from provision.cluster.operation import Operation
 from provision.cluster.survey.consent import Consent
-from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.drain import look_at
 from provision.errors import UsageError
 from tests.unit.safeguards.test_dry_runs import lose_the_quorum, pack, release_consul
 

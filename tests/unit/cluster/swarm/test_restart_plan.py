@@ -12,7 +12,7 @@ from provision.access.view import ClusterView, Node
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
 from provision.cluster.survey.restart import fates, of_restart, services_with_data
 from provision.cluster.survey.tasks import Schedule, Task
-from provision.cluster.swarm.placement import Slot, pending_moves
+from provision.cluster.swarm.drain import Slot, pending_moves
 from tests.unit.fake_nodes import FakeNodes
 from tests.unit.task_histories import NODE, recorded, view_of
 
