@@ -53,6 +53,8 @@ def push(
     IMAGE is the name of an image on this machine or on a manager of the cluster, or an archive from
     `docker save` or `provision image pack`. Nodes that already have the image are skipped.
     """
+    from provision.cluster.act.steps import Step
+    from provision.cluster.cluster import Cluster
     from provision.cluster.gate.executor import execute_as_guest
     from provision.cluster.gate.lock import nodes_locked
     from provision.cluster.images.push import Pushed, nodes_of
@@ -78,13 +80,16 @@ def push(
 
     cluster = open_cluster(ctx)
     target_in = registry_of if to_registry else partial(nodes_of, pattern=pattern)
-    target_in(cluster)  # Refuse a wrong target before any wait, which may change the nodes.
+
+    def plan(cluster: Cluster) -> list[Step]:
+        target, sources = target_in(cluster), image_sources(cluster, images)
+        return [PushImages(s, target, force, progress, report).bound(cluster) for s in sources]
+
+    pushes = plan(cluster)  # Refuse bad input before any wait.
     with nullcontext(cluster) if check else nodes_locked(cluster, partial(progress, "")) as current:
-        pushes = [
-            PushImages(source, target_in(current), force, progress, report).bound(current)
-            for source in image_sources(current, images)
-        ]
-        execute_as_guest(current.store, pushes, check=check)
+        execute_as_guest(
+            current.store, pushes if current is cluster else plan(current), check=check
+        )
     return exit_code
 
 

@@ -63,7 +63,7 @@ def test_the_exempt_commands_exist():
 
 @pytest.mark.parametrize("name", sorted(CHANGING))
 def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monkeypatch):
-    def stop(*arguments):
+    def stop(*arguments, **options):
         assert caller.current().selection is not None, "the command lacks @gated"
         raise Reached
 
@@ -72,6 +72,8 @@ def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monke
     before = files(store)
     monkeypatch.setattr(executor, "Execution", stop)
     monkeypatch.setattr("provision.cli.operation.open_cluster", stop)
+    monkeypatch.setattr("provision.cluster.images.source.image_sources", lambda *arguments: [])
+    monkeypatch.setattr(executor, "execute_as_guest", stop)
     monkeypatch.setattr("provision.stacks.commands.execute", stop)
     monkeypatch.setattr("provision.cluster.connections.engines.manager_of", stop)
     monkeypatch.setattr("provision.cluster.gate.lock.stack_locked", stop)
