@@ -219,6 +219,7 @@ def _engine_source(engine: Engine, images: Mapping[str, Any], location: str) -> 
 
 def _hint(engine: Engine) -> str:
     tags = [tag for image in engine.get("/images/json") for tag in image.get("RepoTags") or ()]
+    tags = [tag for tag in tags if tag != "<none>:<none>"]  # how old Engines list untagged images
     if not tags:
         return "build or pull the image first, because this machine has no images"
     return f"use an image of this machine, such as: {', '.join(sorted(tags)[:12])}"

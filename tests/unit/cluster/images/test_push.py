@@ -186,7 +186,10 @@ def cluster(lab: Lab) -> Any:
 def local(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeEngine]:
     """Simulate this machine's Engine, which has one image."""
     fake = FakeEngine(tmp_path / "e.sock")
-    fake.answers["GET", "/images/json"] = (200, [{"RepoTags": ["other:1"]}])
+    fake.answers["GET", "/images/json"] = (
+        200,
+        [{"RepoTags": ["other:1"]}, {"RepoTags": ["<none>:<none>"]}],
+    )
     monkeypatch.setenv("DOCKER_HOST", fake.host)
     yield fake
     fake.close()
