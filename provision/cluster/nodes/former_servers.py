@@ -72,6 +72,14 @@ class Departure:
         return cls(survey, sorted(servers), leaving, formed, consul_data)
 
     @property
+    def commands(self) -> dict[str, list[str]]:
+        """Return the commands with which each server leaves."""
+        return {
+            name: list(commands_to_leave(parts, self.consul_data.get(name, "")))
+            for name, parts in self.leaving.items()
+        }
+
+    @property
     def losses(self) -> list[str]:
         """Return what is deleted on the servers, as phrases."""
         return [text for part, text in _LOSSES.items() if self._leavers(part)]
@@ -110,9 +118,8 @@ class Departure:
         view = cluster.view(sessions)
 
         def leave(node: Node) -> Iterator[Finding]:
-            parts, folder = self.leaving[node.name], self.consul_data.get(node.name, "")
             # One request, because a second run would leave the data of a stopped Consul alone.
-            script = " && ".join(commands_to_leave(parts, folder))
+            script = " && ".join(self.commands[node.name])
             view.output(node, "sh", "-c", script, action="leave the cluster")
             return iter(())
 
