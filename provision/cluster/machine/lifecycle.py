@@ -21,6 +21,8 @@ from provision.cluster.nodes.steps import Unpin
 from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
+from provision.cluster.survey.restart import require_manager
+from provision.cluster.swarm.restart import is_allowed
 from provision.cluster.swarm.restart_steps import ConfigureEngines, effects_of
 from provision.cluster.swarm.upgrade import machine_steps
 from provision.errors import MachineError, Unreachable, UsageError
@@ -144,6 +146,10 @@ def regenerate(
         due = cluster.endpoints if client else docker_tls.due(cluster)
         names = [name for name in cluster.endpoints if name in names or name in due]
         issue = IssueCertificates(names, client, expected=_restarts(execution, names))
+        may_repair_manager = any(node.name in names for node in cluster.declaration.managers)
+        if not may_repair_manager and all(is_allowed(cluster, name) for name in names):
+            for name in sorted(execution.survey.nodes.keys() & names):
+                require_manager(execution.survey, name)
         question = f"Replace certificates and restart Docker on {', '.join(names)}?"
         return execution.bind([issue], question)
 

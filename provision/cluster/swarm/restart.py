@@ -83,7 +83,7 @@ def configure(
     """
     outdated = Outdated()
     may_restart = all(
-        _is_allowed(operation.cluster, n) for n in names or operation.cluster.endpoints
+        is_allowed(operation.cluster, n) for n in names or operation.cluster.endpoints
     )
     run_playbooks(
         operation.cluster,
@@ -109,13 +109,13 @@ def configure(
     restart_engines(operation, outdated.nodes, only_docker, wait=wait)
 
 
-def _is_allowed(cluster: Cluster, name: str) -> bool:
+def is_allowed(cluster: Cluster, name: str) -> bool:
     return str(setting(cluster, name, "docker_restart")).lower() not in FALSE_WORDS
 
 
 def require_allowed(cluster: Cluster, name: str, problem: str) -> None:
     """Raise MachineError if the restart that repairs a problem is left to the user."""
-    if not _is_allowed(cluster, name):
+    if not is_allowed(cluster, name):
         hint = "run `provision bootstrap -e docker_restart=true` when its Docker may restart"
         raise MachineError(f"{problem}, and docker_restart is off", host=name, hint=hint)
 

@@ -282,6 +282,7 @@ INVALID_STATES = {
         [stop_the_manager],
         ["swarm autolock on", "swarm rotate-ca", "swarm rotate-tokens", "swarm upgrade"],
     ),
+    "could move away from their data": ([stop_the_manager], ["machine regenerate-certs --force 2"]),
     "has a quorum": ([elect_a_consul_leader], ["recover consul --yes"]),
     "cluster reclaim": ([lose_the_secrets], ["start", "stop", "swarm unlock", "swarm upgrade"]),
     "tls/ca.pem is missing": ([lose_dockers_key], [CREATE, REPLACE, *CONFIGURE, "up"]),
