@@ -33,18 +33,23 @@ def test_deliberate_states_are_named_and_survive_a_bootstrap(cluster):
     cluster("consul --management services register -name=shop")
     cluster("consul --management maint -enable -service=shop")
     cluster("consul --management maint -enable -reason 'disk swap'")
-    cluster.sh(1, f"docker node update --availability pause {cluster.node(2)}")
     cluster.sh(2, "apt-mark hold bash; systemctl disable docker.service")
     cluster("bootstrap")
-    assert cluster.report()[0] == {"swarm.nodes"}
+    assert not cluster.report()[0]
     assert not cluster.report("consul.dns or consul.registration or swarm.overlay")[1]
     lines = states()
     assert len(lines) == 4, lines
     for line in lines:
         cluster.execute(shlex.split(line.split("`")[1]))
-    cluster.choose("end that")
     assert states() == []
     cluster("consul --management services deregister -id=shop")
+    cluster.wait_until_healthy()
+
+
+def test_a_node_that_was_paused_with_docker_is_named(cluster):
+    cluster.sh(1, f"docker node update --availability pause {cluster.node(2)}")
+    assert cluster.report()[0] == {"swarm.nodes"}
+    cluster.choose("end that")
     cluster.wait_until_healthy()
 
 
