@@ -117,6 +117,10 @@ class RunDrill(Action[Operation]):
     observer: Observer
     reports: list[Report]
 
+    @property
+    def plays(self) -> bool:
+        return not self.drill.needs_consul  # The others build the image of their service.
+
     def describe(self) -> str:
         return f"drill {self.drill.name}: {self.drill.summary}"
 

@@ -295,6 +295,7 @@ INVALID_STATES = {
         [
             *(CREATE, REPLACE, *CONFIGURE, "bootstrap", "cluster grant ann", "node promote 3"),
             *("consul rotate gossip", "machine upgrade 3", "node upgrade --yes", "swarm upgrade"),
+            "drill node-reboot --node 3",
         ],
     ),
     "on this host": (["cluster backup", leave_the_swarm, fill_the_host], ["cluster restore --yes"]),
