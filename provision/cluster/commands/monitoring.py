@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from provision.access.swarm import answering_manager
 from provision.access.view import NoAnswer, Node
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
@@ -115,6 +117,10 @@ class AwaitMetrics(Action[Operation]):
                 f"after {SETTLE_TIMEOUT:g} s:{lines}",
                 hint="run `provision monitoring status` to see the metrics of all nodes",
             )
+        with suppress(NoAnswer):  # Without a working swarm, the alert is right.
+            answering_manager(operation.view)
+            # The leader restarts last, so Prometheus has seen only followers for a while.
+            monitoring.await_end(operation.view, self.host, "SwarmQuorumLost", SETTLE_TIMEOUT)
         return self.host
 
 

@@ -98,6 +98,13 @@ def alerts(view: ClusterView, prometheus: Node) -> list[Alert]:
     return sorted(active_alerts, key=lambda alert: (alert.state, alert.name, alert.node))
 
 
+def await_end(view: ClusterView, prometheus: Node, name: str, timeout: float) -> None:
+    """Wait at most some seconds until an alert neither fires nor is pending. Raises NoAnswer."""
+    for _ in attempts(timeout):
+        if all(alert.name != name for alert in alerts(view, prometheus)):
+            return
+
+
 def targets(prometheus: Node) -> Check:
     """Return the check that Prometheus gets metrics of every node."""
 

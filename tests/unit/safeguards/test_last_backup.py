@@ -15,6 +15,7 @@ from provision.cluster.data.last_backup import LastBackup, publish, record
 from provision.cluster.operation import Operation
 from provision.data.restic import Repository, RepositoryError, needs_creation
 from provision.resources import resource
+from provision.verify.checks import monitoring
 
 FILE = "var/lib/provision/last-backup"
 
@@ -61,6 +62,13 @@ def test_new_monitoring_learns_of_an_earlier_backup(lab, exported):
     LastBackup("1970-01-01T01:00:00+00:00", "/backups").write(lab.store)
     lab.run("monitoring install")
     assert exported() == [3600] * 3
+
+
+def test_new_monitoring_outwaits_the_false_alert_of_its_own_restarts(lab, monkeypatch):
+    answers = [[], [monitoring.Alert("SwarmQuorumLost", "pending", "critical", "", "", "")]]
+    monkeypatch.setattr(monitoring, "alerts", lambda *_: answers.pop())
+    lab.run("monitoring install")
+    assert not answers
 
 
 def test_failures_to_record_a_backup_are_warnings(lab, operation, exported, capsys):
