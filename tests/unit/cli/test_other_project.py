@@ -33,6 +33,8 @@ def enter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Enter:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.delenv("PROVISION_DIR", raising=False)
     monkeypatch.delenv("PROVISION_CLUSTER", raising=False)
+    # These clusters have numbered nodes, which the static driver could not create again.
+    monkeypatch.setattr("provision.cluster.commands.replace.check_prepare", lambda *_, **__: None)
 
     def enter(name: str, declaration: str | None = None, *, own_state: bool = False) -> Path:
         folder = tmp_path / name

@@ -235,6 +235,7 @@ def test_a_new_machine_learns_what_an_old_cluster_runs(
 
     lab.surveys = [DEBIAN] * 3
     monkeypatch.setattr(create, "_cluster_with", lambda *_: lab.cluster)
+    monkeypatch.setattr(create, "check_prepare", lambda *_: None)
     monkeypatch.setattr(machine_steps, "prepare", lambda *_: None)
     monkeypatch.setattr(machine_steps, "with_baked_images", stop)
     machine = create.MachineOptions(lab.cluster.declaration.names[-1])

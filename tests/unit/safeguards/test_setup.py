@@ -7,7 +7,7 @@ import pytest
 
 from provision.cluster import journal
 from provision.cluster.gate import unfinished
-from provision.cluster.gate.executor import Execution
+from provision.cluster.gate.cluster_lock import ClusterLock
 from provision.cluster.gate.other_project import OtherProject
 from provision.cluster.planning import machine_steps
 from provision.cluster.survey.changes import Change, Effect
@@ -69,7 +69,7 @@ def test_another_project_demotes_no_manager(unformed, monkeypatch):
 
 def test_only_unfinished_work_with_a_quorum_needs_the_lock(shop, monkeypatch):
     locks = []
-    monkeypatch.setattr(Execution, "lock", lambda execution: locks.append(execution.steps))
+    monkeypatch.setattr(ClusterLock, "acquire", lambda _, steps=(): locks.extend(steps))
     shop.run("up")
     shop.run("bootstrap")
     assert not locks
