@@ -164,7 +164,9 @@ def _change(
             question += "its volumes."
         elif removal:
             question = f"Remove {target.name}, and destroy its machine?"
-        moves = [] if evacuate is None else evacuation(operation, target, evacuate)
+        moves = []
+        if evacuate is not None:
+            moves = evacuation(operation, target, evacuate, removed=bool(removal))
         actions = plan(operation, target.name, [e for step in moves for e in step.effects])
         own = [action.bound(operation, question, terminal_only=not removal) for action in actions]
         if evacuate is None:

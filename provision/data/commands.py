@@ -114,9 +114,12 @@ def _latest(
     )
 
 
-def evacuation(operation: Operation, node: Node, wait: float) -> list[Step]:
+def evacuation(
+    operation: Operation, node: Node, wait: float, *, removed: bool = False
+) -> list[Step]:
     """Return the steps that move all single replicas with data off a node."""
-    planner = partial(move.plan_evacuation, node=node.name, wait=wait)
+    destroyed = removed and not operation.cluster.declaration.node(node.name).is_server
+    planner = partial(move.plan_evacuation, node=node.name, wait=wait, destroyed=destroyed)
     return _planned(operation, observe.observe(operation), planner)
 
 

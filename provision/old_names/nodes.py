@@ -102,7 +102,7 @@ def removal_steps(
     wait: float,
     move_data: bool = False,
 ) -> list[Step]:
-    moves = evacuation(operation, node, wait) if move_data else []
+    moves = evacuation(operation, node, wait, removed=True) if move_data else []
     moved = [effect for step in moves for effect in step.effects]
     request = Request(
         removed=[node.name], force=force, force_cost=force or force_cost, wait=wait, moves=moved

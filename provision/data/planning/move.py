@@ -22,7 +22,9 @@ def unknown_service(name: str, known: Collection[str]) -> UsageError:
     )
 
 
-def _move(group: Group, node: str, wait: float = DRAIN_TIMEOUT) -> list[Action[Operation]]:
+def _move(
+    group: Group, node: str, wait: float = DRAIN_TIMEOUT, ending: Collection[str] = ()
+) -> list[Action[Operation]]:
     """Return the steps that move services with their data. The old node keeps its copy."""
     snapshot, origin = group.snapshot, group.node
     if not snapshot.is_intact(snapshot.places[group.members[0].service]):
@@ -35,11 +37,12 @@ def _move(group: Group, node: str, wait: float = DRAIN_TIMEOUT) -> list[Action[O
     changes = [data_effect("move", source, origin, f"to {node}") for source in sources]
     transfer = Transfer(origin, node, sources, expected=changes)
     steps = [transfer, switch(snapshot, node, list(sources))]
-    return group.restart_on(node, steps, verb="move", wait=wait)
+    return group.restart_on(node, steps, verb="move", wait=wait, ending=ending)
 
 
-def plan_evacuation(snapshot: Snapshot, node: str, wait: float) -> Plan:
-    """Move all single replicas with data off a node."""
+def plan_evacuation(snapshot: Snapshot, node: str, wait: float, *, destroyed: bool = False) -> Plan:
+    """Move all single replicas with data off a node that is then drained, or even destroyed."""
+    ending = ("service", "container") if destroyed else ("service",)
     steps, planned = [], dict[str, str]()
     for service, home in snapshot.places.items():
         if home.node == node and service in snapshot.specs and service not in planned:
@@ -47,7 +50,7 @@ def plan_evacuation(snapshot: Snapshot, node: str, wait: float) -> Plan:
             if group.sources:
                 destination = group.destination(None, leaving=True, planned=planned.values())
                 planned |= {member.service: destination for member in group.members}
-                steps += _move(group, destination, wait)
+                steps += _move(group, destination, wait, ending)
     return Plan(steps)
 
 

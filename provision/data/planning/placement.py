@@ -165,8 +165,16 @@ class Group:
         *,
         verb: str = "restart",
         wait: float = DRAIN_TIMEOUT,
+        ending: Collection[str] = (),
     ) -> list[Action[Operation]]:
-        """Return steps that put the data on a node, between the stop and the start of its users."""
+        """Return steps that put the data on a node, between the stop and the start of its users.
+
+        Parameters:
+            ending: what the same command then ends on the old node: ``service``, ``container``.
+
+        Raises:
+            UsageError: a reader would go on with the old node's copy.
+        """
         snapshot, origin, sources = self.snapshot, self.node, self.sources
         outdated = {origin: sources} if origin != node and origin in snapshot.copies else {}
         readers = {c.service or c.name: c for c, _ in snapshot.users(origin, sources) if outdated}
@@ -176,17 +184,26 @@ class Group:
         elif origin in snapshot.silent:
             fate = "that node does not answer; its files may be newer, and are no longer used"
             changes = [data_effect("keep", source, origin, fate) for source in sources]
+        entry = dict(snapshot.layout.entries).get(origin)
+        if entry and entry["Spec"]["Availability"] == "drain":
+            ending = {*ending, "service"}
+        stranded = {}
         for name in sorted(readers.keys() - _followers(snapshot, self.members)):
-            if readers[name].service and self._can_follow(name, node):
+            kind = "service" if readers[name].service else "container"
+            if kind == "service" and self._can_follow(name, node):
                 following.append(name)
-            else:
-                kind = "service" if readers[name].service else "container"
-                details = "it cannot follow the data, and goes on reading the outdated copy"
-                changes.append(Effect("keep", kind, name, origin, details))
+            elif kind not in ending:
+                stranded[name] = kind
+            elif "container" not in ending:
+                details = "it cannot follow the data, and finds an outdated copy if it returns"
+                changes.append(Effect("stop", kind, name, origin, details))
         new = [replace(home, node=node) for home in self.members]
         labels = {source: snapshot.labels(origin, source) for source in sources}
         steps = [*steps, SetHomes(new, labels, outdated, expected=changes)]
-        return around(snapshot, self.members, steps, following=following, verb=verb, wait=wait)
+        plan = around(snapshot, self.members, steps, following=following, verb=verb, wait=wait)
+        if stranded and not all(snapshot.copy(origin, source).is_empty for source in sources):
+            raise _left_behind(stranded, origin, sources)
+        return plan
 
     def _can_follow(self, service: str, node: str) -> bool:
         snapshot, spec = self.snapshot, self.snapshot.specs.get(service)
@@ -198,6 +215,20 @@ class Group:
             and node in candidates(snapshot.layout, snapshot.tasks, [spec])
             and not self.obstacle(node, [spec])
         )
+
+
+def _left_behind(readers: Mapping[str, str], node: str, sources: Sequence[str]) -> UsageError:
+    ways = {
+        "service": f"keep such a service away with a constraint or `provision node drain {node}`",
+        "container": "stop such a container",
+    }
+    return UsageError(
+        f"nothing was changed, because these cannot follow {', '.join(sources)}, and would go on "
+        f"reading an outdated copy on {node}: "
+        + ", ".join(f"{kind} {name}" for name, kind in readers.items()),
+        hint=", ".join(way for kind, way in ways.items() if kind in readers.values())
+        + ", and run the same command again",
+    )
 
 
 def _followers(snapshot: Snapshot, members: Sequence[Home]) -> set[str]:

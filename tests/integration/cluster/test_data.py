@@ -262,6 +262,49 @@ def test_one_volume_is_restored_and_its_present_files_are_kept(shop):
     assert shop.on(1, f"cat {VOLUMES}/notes_text/_data.provision-before-*/file") == "new\n"
 
 
+def test_every_reader_sees_restored_and_moved_files(shop, customer):
+    def seen(number):
+        each = "xargs -I ID docker exec ID cat /text/file"
+        return shop.on(number, f"docker ps -q -f volume=site_text | {each}", check=False).split()
+
+    def write(number, text):
+        shop.on(number, f"echo {text} > {VOLUMES}/site_text/_data/file")
+
+    def reader(**deploy):
+        order = {"order": "start-first"}
+        return notes("text:/text:ro", update_config=order, **deploy)["services"]["app"]
+
+    document = notes("text:/text")
+    document["services"]["proxy"] = reader(mode="global")
+    document["services"]["web"] = reader(replicas=2, placement={"max_replicas_per_node": 1})
+    shop("cluster home site_app --node 2")
+    shop.deploy("site", document)
+    for number in (1, 2):
+        run = "docker run -d --stop-timeout 1 --name plain -v site_text:/text:ro"
+        shop.on(number, f"{run} {database.IMAGE} sleep 1d")
+    write(2, "saved")
+    shop("cluster backup")
+    write(2, "wrong")
+    shop("cluster restore --service site_app --yes")
+    assert seen(2) == ["saved"] * 4
+    assert "nothing to change" in shop.deploy("site", document)
+
+    error = shop("cluster home site_app --move", expect=2)
+    assert "container plain, service site_proxy, service site_web" in error
+    shop.on(2, "docker rm -f plain")
+    shop("node drain 2 --no-wait")
+    shop("cluster home site_app --move")
+    write(1, "later")
+    assert (seen(1), seen(2)) == (["later"] * 4, [])
+
+    shop("deploy rm --yes site")
+    shop("node activate 2")
+    for number in (1, 2):
+        remove = "docker ps -aq -f volume=site_text | xargs -r docker rm -f"
+        shop.on(number, f"{remove}; docker volume rm site_text")
+    assert customer.check() == shop.node(2)
+
+
 def test_a_damaged_backup_or_a_running_cluster_is_refused_unharmed(shop, customer):
     task = shop.task("shop_db")
     assert "is in a swarm" in shop("cluster restore --yes", expect=2)

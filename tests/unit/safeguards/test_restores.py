@@ -57,25 +57,49 @@ def test_the_next_command_starts_writers_and_readers_after_an_interruption(lab, 
     assert not any(task.reads_replaced_files for task in lab.running())
 
 
+def start_reader(machine):
+    reader = machine.start("plain", "unrelated")
+    reader.mounts[0] |= {"Source": "data", "ReadOnly": True}
+    reader.mount()
+
+
+@pytest.mark.parametrize(
+    "line", [f"{RESTORE} --service shop_db", "cluster home shop_db --empty --yes"]
+)
+def test_readers_see_the_new_files(shop, line):
+    shop.deploy(db=DB, proxy=READER | GLOBAL)
+    start_reader(shop[2])
+    shop.run("cluster backup")
+    assert "will restart: service shop_proxy" in shop.run(line)
+    assert [task.name for task in shop.running() if task.reads_replaced_files] == []
+
+
 @pytest.mark.parametrize(
     "line",
     [
         f"{RESTORE} --service shop_db",
         "cluster home shop_db --empty --yes",
-        "cluster home shop_db --move --node 3",
+        "cluster home shop_db --move",
     ],
 )
-def test_readers_see_the_new_files(shop, line):
+def test_no_reader_is_left_with_the_outdated_copy(shop, line):
     shop.deploy(db=DB, proxy=READER | GLOBAL)
-    for number in (2, 3):
-        reader = shop[number].start("plain", "unrelated")
-        reader.mounts[0] |= {"Source": "data", "ReadOnly": True}
-        reader.mount()
+    start_reader(shop[3])
     shop.run("cluster backup")
-    output = shop.run(line)
-    assert "will restart: service shop_proxy" in output
-    assert ("goes on reading the outdated copy" in output) == ("--move" in line)
+    shop.refuse(f"{line} --node 3", "outdated copy on lab-node-2: service shop_proxy")
+    shop.run("node drain 2")
+    assert "will restart: container plain" in shop.run(f"{line} --node 3")
+    assert nodes(shop, "shop_proxy") == [1, 3]
     assert [task.name for task in shop.running() if task.reads_replaced_files] == []
+
+
+def test_a_drain_ends_the_services_that_read_and_a_removal_the_containers_too(shop):
+    shop.deploy(db=DB, proxy=READER | GLOBAL)
+    assert "it cannot follow the data" in shop.run("node drain 2 --move-data --check")
+    start_reader(shop[2])
+    shop.refuse("node drain 2 --move-data", "outdated copy on lab-node-2: container plain")
+    shop.run("node remove 2 --move-data --yes --delete-volumes")
+    assert shop.place("shop_db") != 2
 
 
 def test_a_reader_that_does_not_restart_fails_the_restore(shop):
