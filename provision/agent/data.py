@@ -245,7 +245,19 @@ def move_files(origin: str, target: str) -> None:
     """
     os.rename(origin, target)  # This fails if the target has files.
     os.mkdir(origin)
-    for path in (origin, target):
+    _sync_parents(origin, target)
+
+
+def put_in_place(new: str, path: str, old: str) -> None:
+    """Rename files durably to a path. Those that are there now get the name ``old``."""
+    if os.path.lexists(path):
+        os.rename(path, old)
+    os.rename(new, path)
+    _sync_parents(new, path)
+
+
+def _sync_parents(*paths: str) -> None:
+    for path in paths:
         parent = os.open(os.path.dirname(path), os.O_RDONLY)
         try:
             os.fsync(parent)

@@ -290,8 +290,9 @@ def _replace(path: str, old: str) -> None:
     if any(data.is_in(mount, path) for mount in mounts):
         _exchange(path, staging + _COMPLETE, old, mounts)
     else:
-        _set_aside(path, old)
-        os.rename(staging + _COMPLETE, path)
+        with suppress(OSError):  # An empty folder is not worth keeping.
+            os.rmdir(path)
+        data.put_in_place(staging + _COMPLETE, path, old)
     with _keeping_time(path):
         data.remove(staging)
 

@@ -13,7 +13,7 @@ import re
 import time
 from typing import Any, Dict, List, Mapping, Optional
 
-from provision.agent.data import move_files
+from provision.agent.data import move_files, put_in_place
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed
 
@@ -132,9 +132,8 @@ def _offer(
     if os.path.isdir(volume["kept"]):
         volume["at"] = folder
         _write(record)
-        if os.path.isdir(folder):  # Docker deletes the unused folder with the volume.
-            os.rename(folder, "{}.unused-{}".format(folder, time.time_ns()))
-        os.rename(volume["kept"], folder)
+        # Docker deletes the unused folder with the volume.
+        put_in_place(volume["kept"], folder, "{}.unused-{}".format(folder, time.time_ns()))
     if not container["State"]["Running"]:
         return False
     try:

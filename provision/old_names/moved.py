@@ -5,7 +5,7 @@ _FOLDERS = {
     "commands": "bootstrap monitoring power replace status throwaway verify",
     "connections": "docker_context engines machine_lookup node_ports node_ssh reach tunnels",
     "credentials": "certificates consul_tls docker_tls grants",
-    "data": "nodes.saved_volumes nodes.volume_copy",
+    "data": "nodes.saved_volumes",
     "model": "declaration inventory_file quorum request shape sizes upgrade_path",
     "nodes": "former_servers resize",
     "placement": "swarm.hold swarm.homes swarm.pins swarm.returning",

@@ -15,7 +15,7 @@ from provision.cluster.commands import forming
 from provision.cluster.commands.forming import BootstrapContext
 from provision.cluster.commands.repair import refuse, start_failed
 from provision.cluster.credentials import consul_tls
-from provision.cluster.data import volume_copy
+from provision.cluster.data import replacement
 from provision.cluster.images.push import copy_to_new_nodes
 from provision.cluster.images.registry import trust_everywhere
 from provision.cluster.model.declaration import Declaration
@@ -123,7 +123,7 @@ class PrepareNodes(BootstrapStep):
     def run(self, context: BootstrapContext, /) -> None:
         operation = context.operation
         ownership.record_forming(operation.cluster, operation.sessions, self.parts)
-        volume_copy.put_back(operation)
+        replacement.put_back(operation)
         if self.finishes_restarts:  # The playbook would activate the nodes that they have paused.
             restart.resume(operation)
         if "swarm" in self.parts:
@@ -198,7 +198,7 @@ class ResumeServices(BootstrapStep):
         returning.welcome(context.operation)
         aftercare.revive_services(context.operation)
         recovery_steps.forget(context.operation)
-        volume_copy.conclude(context.operation)
+        replacement.conclude(context.operation)
 
 
 @dataclass(frozen=True, slots=True)

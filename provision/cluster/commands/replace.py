@@ -18,9 +18,9 @@ from provision.agent.engine_api import segment
 from provision.cluster.act.creation import check_prepare
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.commands.bootstrap import bootstrap, require_valid_settings
-from provision.cluster.data import saved_volumes, volume_copy
+from provision.cluster.data import replacement, saved_volumes
+from provision.cluster.data.cargo import Cargo, find_data, measure
 from provision.cluster.data.saved_volumes import SavedVolumes
-from provision.cluster.data.volume_copy import Cargo
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name
@@ -92,7 +92,7 @@ def replace(
         # A new machine that is broken or has the wrong release is replaced in turn.
         continues = (
             saved is not None
-            and volume_copy.is_replaced(operation, saved)
+            and replacement.is_replaced(operation, saved)
             and declaration == cluster.declaration
             and not (force and operation.view.check_connection(old))
         )
@@ -168,7 +168,7 @@ class Prepare(Action[Operation]):
         if images := self.cargo.images:
             with _cancelable():
                 write = partial(export, cluster, node.name, images)
-                volume_copy.store(saved, volume_copy.IMAGES, write)
+                replacement.store(saved, replacement.IMAGES, write)
 
 
 @dataclass(frozen=True)
@@ -184,7 +184,7 @@ class SaveData(Action[Operation]):
             saved = saved_volumes.read(operation.cluster.store, self.node)
             assert saved is not None
             with _cancelable():
-                volume_copy.save(operation, operation.cluster.node(self.node), self.cargo, saved)
+                replacement.save(operation, operation.cluster.node(self.node), self.cargo, saved)
         returning.remember_labels(operation, leaving=[self.node])
 
 
@@ -227,11 +227,11 @@ def _find_cargo(
     mounts = {n: {*data_of(s, disposable=True), *read_only(s)} for n, s in layout.specs.items()}
     # Homes outlast their stacks, and a node that has left the swarm has lost its containers.
     paths = set(earlier).union(*mounts.values(), *(home.data for home in layout.records.values()))
-    cargo = volume_copy.find_data(operation, node, paths)
+    cargo = find_data(operation, node, paths)
     mounts = {name: cargo.sources.keys() & map(normpath, own) for name, own in mounts.items()}
     survey = _with_inputs(operation, survey, node.name, mounts)
     images = _local_images(layout, survey, node, mounts) | _own_builds(operation, node)
-    return volume_copy.measure(operation, node, images, cargo), survey
+    return measure(operation, node, images, cargo), survey
 
 
 def _with_inputs(

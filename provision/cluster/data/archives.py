@@ -1,4 +1,7 @@
-"""Stream archives of a service's data from and to nodes. ``provision.agent.data`` runs there."""
+"""The one way to copy data: await its writers, pack, unpack and switch.
+
+Backups, restores, moves and replacements differ only in where the archive goes.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +21,14 @@ from provision.agent.survey import stored
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.operation import Operation
+from provision.errors import MachineError
 from provision.terminal import clean
+from provision.waiting import attempts
 
 Progress = Callable[[str], None]
+
+STOP_TIMEOUT = 120.0
+"""Seconds to wait until no container writes to the data."""
 
 _PROGRESS_SECONDS = 15
 _MODULES = {
@@ -39,6 +47,31 @@ for name, text in {modules!r}:
 def main(step, arguments):
     package.data.main(getattr(module, step), arguments)
 main({step!r}, {arguments!r})"""
+
+
+def writers(
+    operation: Operation, node: str, sources: Sequence[str], *, parents: bool
+) -> list[dict[str, Any]]:
+    """Return the containers that can write to sources, or with ``parents``, to a folder above."""
+    states, target = ["running", "paused", "restarting"], operation.cluster.node(node)
+    action = "list its containers"
+    users = operation.view.call(target, data.users, sources, states, parents, action=action)
+    return [user for user in users if user["writes"]]
+
+
+def await_writers(
+    operation: Operation, node: str, sources: Sequence[str], *, parents: bool = False
+) -> None:
+    """Wait until these containers have stopped. Raises MachineError."""
+    for _ in attempts(STOP_TIMEOUT):
+        if not (rows := writers(operation, node, sources, parents=parents)):
+            return
+    names = ", ".join(row["name"] for row in rows)
+    raise MachineError(
+        clean(f"the data is unchanged, because containers do not stop: {names}"),
+        host=node,
+        hint="stop them, and run the same command again",
+    )
 
 
 def pack(

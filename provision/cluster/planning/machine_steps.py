@@ -17,7 +17,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.consul.settings import take_from_nodes
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.data import volume_copy
+from provision.cluster.data import replacement
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.nodes import resize
 from provision.cluster.operation import Operation
@@ -207,6 +207,6 @@ class Install(SetupStep):
         variables = {"docker_warn_of_fallback": False, **setup.cluster.variables}
         configure(setup.operation, self.playbook, self.names, variables=variables, wait=self.wait)
         if not self.names:
-            volume_copy.put_back(setup.operation)
+            replacement.put_back(setup.operation)
         for line in versions.finish(setup.cluster, setup.sessions, only=self.names):
             setup.progress("", f"warning: {line}")

@@ -24,14 +24,9 @@ from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, set_labels, update
 from provision.cluster.survey.changes import Effect
 from provision.data.contents import Backup, Part
-from provision.errors import MachineError
 from provision.stacks.specs import Spec, put_mount
 from provision.stacks.steps.data import KeepVolume
 from provision.terminal import clean
-from provision.waiting import attempts
-
-STOP_TIMEOUT = 120.0
-"""Seconds to wait until no container writes to the data."""
 
 Labels = Mapping[str, Mapping[str, str]]
 """Sources, each with the labels that it gets if it is a new volume."""
@@ -163,18 +158,7 @@ class Stop(Action[Operation]):
                 set_labels(homes.engine, row["ID"], {label(service): None})
         remounts.stop(operation, homes, self.others, self.sources)
         for node, sources in self.sources.items():
-            for _ in attempts(STOP_TIMEOUT):
-                writers = operation.view.call(
-                    cluster.node(node), data.writers, sources, action="list its containers"
-                )
-                if not writers:
-                    break
-            else:
-                raise MachineError(
-                    f"the data is unchanged, because containers do not stop: {', '.join(writers)}",
-                    host=node,
-                    hint="stop them, and run the same command again",
-                )
+            archives.await_writers(operation, node, sources)
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from provision.access.swarm import Member
 from provision.cluster.commands.replace import SaveData
-from provision.cluster.data.volume_copy import Cargo
+from provision.cluster.data.cargo import Cargo
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.model.shape import Shape
 from provision.cluster.nodes import planning, steps

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from provision.cluster.commands.replace import SaveData
-from provision.cluster.data.volume_copy import Cargo
+from provision.cluster.data.cargo import Cargo
 from provision.cluster.model.shape import Shape
 from provision.cluster.nodes.planning import plan_replacement
 from provision.cluster.nodes.snapshot import Snapshot

@@ -198,7 +198,7 @@ def test_the_copy_is_not_put_under_a_running_container_or_on_a_full_disk(shop, m
     shop[2].start("early", "other").mounts[0]["Source"] = "data"
     assert "is in use" in shop.run(REPLACE, 1)
     shop[2].containers.clear()
-    monkeypatch.setattr("provision.cluster.data.volume_copy._RESERVE", 1 << 70)
+    monkeypatch.setattr("provision.cluster.data.cargo._RESERVE", 1 << 70)
     assert "free on the new machine" in shop.run(REPLACE, 1)
     assert not shop[2].rows("data")
 

@@ -15,7 +15,7 @@ import pytest
 
 from provision.agent.data import TAR
 from provision.cluster.connections import node_ssh
-from provision.cluster.data import archives, volume_copy
+from provision.cluster.data import archives, cargo
 from tests.unit.safeguards.lab import DB
 
 REPLACE = "node replace 2 --yes"
@@ -153,7 +153,7 @@ def test_a_copy_that_does_not_fit_is_refused_and_holes_need_no_room(shop, monkey
 
 def test_the_room_that_an_interrupted_copy_has_taken_is_used_again(shop, monkeypatch):
     interrupt(shop, "'switch'")
-    monkeypatch.setattr(volume_copy, "_RESERVE", 1 << 70)
+    monkeypatch.setattr(cargo, "_RESERVE", 1 << 70)
     shop.run(REPLACE)
     assert shop.place("shop_db") == 2
     assert not list(shop[2].root.rglob("*.provision-*"))

@@ -1,133 +1,32 @@
-"""Choose the data that a replaced node keeps, and send it through ``archives`` in both ways."""
+"""Keep a node's archives on this machine while it is replaced. ``archives`` does the copy."""
 
 from __future__ import annotations
 
 import hashlib
 import os
-import posixpath
-import re
 import shlex
-import shutil
-from collections import Counter
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any
 
 from provision import whole_file
 from provision.access.view import NoAnswer, Node
-from provision.agent import data, disks
+from provision.agent import data
 from provision.agent.data_extraction import extract
-from provision.agent.docker.images import content_of
-from provision.agent.engine_api import segment
-from provision.agent.survey.stored import is_of_the_host
 from provision.cluster.connections import node_ssh
 from provision.cluster.data import archives, saved_volumes
+from provision.cluster.data.cargo import Cargo, megabytes, require_room
 from provision.cluster.data.saved_volumes import SavedVolumes, Source, archive_name
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.placement import pins
 from provision.cluster.swarm.state import data_root
-from provision.errors import MachineError, UsageError
+from provision.errors import MachineError
 from provision.terminal import clean
-from provision.waiting import attempts
 
 DATA, IMAGES = "data.tar", "images.tar"
 MARKS = "homes.tar"
 """The marks of homes in format 1."""
-
-STOP_TIMEOUT = 120.0
-"""Seconds to wait until no container writes to the data."""
-
-_ANONYMOUS = re.compile(r"[0-9a-f]{64}")
-_TASK_LABEL = "com.docker.swarm.task.id"
-_RESERVE = 64 << 20
-"""Bytes that have to remain free on a disk."""
-
-# Unlike ``examine``, du has no time limit and skips the holes of files. It fails if a file
-# vanishes, but prints the total.
-_USAGE = 'for p; do for unit in -B1 --inodes; do du -s $unit "$p" | cut -f1 | head -1; done; done'
-
-
-@dataclass(frozen=True, slots=True)
-class Cargo:
-    """What can be carried over from a node.
-
-    Parameters:
-        volumes: the volumes to create again, as the Engine describes them.
-        sources: the volumes and folders whose files are copied.
-        images: the names of the images to copy, each with its content.
-    """
-
-    volumes: Sequence[Mapping[str, Any]] = ()
-    sources: Mapping[str, Source] = field(default_factory=dict)
-    images: Mapping[str, str] = field(default_factory=dict)
-
-    def __bool__(self) -> bool:
-        return bool(self.volumes or self.sources or self.images)
-
-
-def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> Cargo:
-    """Return a node's volumes, its mounted folders, and those of ``paths``. Raises NoAnswer."""
-    engine = operation.view.engine(node, "list its volumes")
-    folders, temporary = {data.STACK_FOLDERS, *paths}, set()
-    for row in engine.get("/containers/json", {"all": True}):
-        mounts = row.get("Mounts") or ()
-        folders |= {mount["Source"] for mount in mounts if mount["Type"] == "bind"}
-        anonymous = {m["Name"] for m in mounts if _ANONYMOUS.fullmatch(m.get("Name", ""))}
-        if anonymous and (  # Docker deletes these along with a task or `run --rm`.
-            _TASK_LABEL in (row.get("Labels") or {})
-            or engine.get(f"/containers/{segment(row['Id'])}/json")["HostConfig"].get("AutoRemove")
-        ):
-            temporary |= anonymous
-    rows = engine.get("/volumes").get("Volumes") or ()
-    volumes = [row for row in rows if row["Driver"] == "local" and row["Name"] not in temporary]
-    return Cargo(volumes, _sources(operation, node, volumes, folders))
-
-
-def measure(
-    operation: Operation, node: Node, images: Collection[str], cargo: Cargo | None = None
-) -> Cargo:
-    """Add the images that a node has to its data. Raises UsageError if there is no room here."""
-    cargo = find_data(operation, node) if cargo is None else cargo
-    engine, details = operation.view.engine(node, "read an image"), {}
-    for image in sorted(images):
-        with suppress(NoAnswer):  # The node lacks it.
-            details[image] = engine.get(f"/images/{segment(image)}/json")
-    store = operation.cluster.store
-    needed = sum({row["Id"]: int(row["Size"]) for row in details.values()}.values())
-    needed += sum(source.size for source in cargo.sources.values())
-    earlier_files = saved_volumes.folder_of(store, node.name).glob("*")
-    free = shutil.disk_usage(store.directory).free + sum(f.stat().st_size for f in earlier_files)
-    if needed and needed + _RESERVE > free:
-        raise UsageError(
-            f"nothing was changed, because the data of {node.name} needs "
-            f"{_megabytes(needed + _RESERVE)} in {store.directory}, which has {_megabytes(free)}",
-            hint="free space on this machine, or remove the volumes that you no longer need",
-        )
-    return Cargo(cargo.volumes, cargo.sources, {n: content_of(row) for n, row in details.items()})
-
-
-def _sources(
-    operation: Operation, node: Node, volumes: Sequence[Mapping[str, Any]], folders: Collection[str]
-) -> dict[str, Source]:
-    """Return the volumes and folders that are on the node's disks, and no part of its system."""
-    root, options = data_root(operation, node), {v["Name"]: v.get("Options") or {} for v in volumes}
-
-    def is_data(path: str) -> bool:
-        return not (is_of_the_host(path) or data.is_in(path, root) or data.is_in(root, path))
-
-    paths = {posixpath.normpath(path) for path in folders if path.startswith("/")}
-    names = [*options, *sorted(filter(is_data, paths))]
-    copies = operation.view.call(node, data.examine, names, False, action="examine its data")
-    real = {s: copies[s]["path"] for s in names if s in copies and copies[s].get("is_local", True)}
-    own = [real[name] for name in options if name in real and "device" not in options[name]]
-    real = {s: path for s, path in real.items() if is_data(path) or data.innermost(path, own)}
-    tops = sorted({p for p in real.values() if not data.innermost(p, set(real.values()) - {p})})
-    numbers = map(int, _run(operation, node, "sh", "-ec", _USAGE, "sh", *tops).split())
-    # tar adds headers and padding to each file.
-    sizes = {path: next(numbers) + 2048 * next(numbers) for path in tops}
-    return {s: Source(path, sizes.pop(path, 0)) for s, path in real.items()}
 
 
 def is_replaced(operation: Operation, saved: SavedVolumes) -> bool:
@@ -151,7 +50,7 @@ def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) ->
     _stop_writers(operation, node, saved, names)
 
     def pack(file: IO[bytes]) -> None:
-        size = _megabytes(sum(source.size for source in cargo.sources.values()))
+        size = megabytes(sum(source.size for source in cargo.sources.values()))
         operation.progress(f"{node.name}: saving volumes and folders ({size})")
         archives.pack(operation.cluster, node.name, names, file, operation.progress)
         file.seek(0)
@@ -160,7 +59,7 @@ def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) ->
     if names:
         store(saved, DATA, pack)
         digests[DATA] = _digest(saved.folder / DATA)
-    if writers := _writers(operation, node, names):
+    if writers := archives.writers(operation, node.name, names, parents=True):
         raise MachineError(f"{_names(writers)} started during the copy", host=node.name)
     saved.volumes = [
         {"Name": row["Name"], "Labels": row.get("Labels"), "DriverOpts": row.get("Options")}
@@ -175,16 +74,14 @@ def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) ->
 
 
 def _stop_writers(operation: Operation, node: Node, saved: SavedVolumes, names: list[str]) -> None:
-    if plain := [row for row in _writers(operation, node, names) if not row["service"]]:
+    writers = archives.writers(operation, node.name, names, parents=True)
+    if plain := [row for row in writers if not row["service"]]:
         identities = [row["id"] for row in plain]
         saved.stopped = sorted({*saved.stopped, *identities})
         saved.write(keep=[IMAGES])
         _run(operation, node, "docker", "stop", "--", *identities)
         operation.progress(f"{node.name}: stopped {_names(plain)}")
-    for _ in attempts(STOP_TIMEOUT):
-        if not (writers := _writers(operation, node, names)):
-            return
-    raise MachineError(f"{_names(writers)} did not stop in {STOP_TIMEOUT:g} s", host=node.name)
+    archives.await_writers(operation, node.name, names, parents=True)
 
 
 def store(saved: SavedVolumes, name: str, write: Callable[[IO[bytes]], object]) -> None:
@@ -274,7 +171,7 @@ def _unpack_all(operation: Operation, node: Node, saved: SavedVolumes) -> None:
             hint="stop these containers, and run the same command again",
         )
     if not saved.has_room:
-        _require_room(operation, node, saved.sources)
+        require_room(operation, node, saved.sources)
         saved.has_room = True
         saved.write()
     if DATA in saved.archives:
@@ -303,31 +200,6 @@ def _unpack_format_1(operation: Operation, node: Node, saved: SavedVolumes) -> N
                 _run(operation, node, "sh", "-ec", script, folder, stdin=file)
 
 
-def _require_room(operation: Operation, node: Node, sources: Mapping[str, Source]) -> None:
-    copies = operation.view.call(
-        node, data.examine, list(sources), False, action="examine its data"
-    )
-    needed = Counter[str]()
-    paths = [
-        copies[s]["path"] if "tokens" in copies.get(s, ()) else sources[s].path for s in sources
-    ]
-    rows = operation.view.call(node, disks.free_space, paths, action="measure its disks")
-    for source, (disk, free) in zip(sources.values(), rows, strict=True):
-        needed[disk] += source.size
-        if needed[disk] + _RESERVE > free:
-            raise MachineError(
-                f"it needs at least {_megabytes(needed[disk] + _RESERVE)} in {clean(disk)}, and "
-                f"{_megabytes(free)} are free on the new machine",
-                hint="free space on its disk or enlarge it, and run the same command again",
-            )
-
-
-def _writers(operation: Operation, node: Node, sources: list[str]) -> list[dict[str, Any]]:
-    states = ["running", "paused", "restarting"]
-    users = operation.view.call(node, data.users, sources, states, action="list its containers")
-    return [user for user in users if user["writes"]]
-
-
 def _names(users: Sequence[Mapping[str, Any]]) -> str:
     return clean(", ".join(f"container {user['name']}" for user in users))
 
@@ -341,7 +213,3 @@ def _run(operation: Operation, node: Node, *command: str, stdin: IO[bytes] | Non
 def _digest(file: Path) -> str:
     with file.open("rb") as content:
         return hashlib.file_digest(content, "sha256").hexdigest()
-
-
-def _megabytes(size: int) -> str:
-    return f"{-(-size >> 20):,} MiB"
