@@ -173,7 +173,9 @@ def test_nested_and_linked_folders_are_restored_together_and_each_alone(lab):
 
 
 def test_an_outdated_copy_does_not_stand_in_for_a_lost_home(shop):
+    shop.run("node drain 2")
     shop.run("cluster home shop_db --move --node 3")
+    shop.run("node activate 2")
     shop.write()
     shop.run("cluster backup")
     shop[3].power(on=False)
