@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +13,7 @@ from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
     change_cluster,
+    change_services,
     consent,
     gated,
     open_cluster,
@@ -21,7 +21,7 @@ from provision.cli.operation import (
 )
 from provision.cli.output import steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
-from provision.cluster.act.steps import Action, Step, describe
+from provision.cluster.act.steps import Action, Step
 
 role_argument = click.argument(
     "role", type=click.Choice(["worker", "manager", "both"]), default="both"
@@ -38,14 +38,14 @@ def command() -> None:
 
 
 def _change(
-    ctx: click.Context, planner: Callable[..., Sequence[Action[Any]]], *request: Any
+    ctx: click.Context, planner: Callable[..., Sequence[Action[Any]]], *request: Any, **rules: Any
 ) -> Any:
     from provision.cluster.operation import SwarmOperation
 
     def plan(operation: SwarmOperation) -> list[Step]:
         return [step.bound(operation, terminal_only=True) for step in planner(operation, *request)]
 
-    return change_cluster(ctx, SwarmOperation, plan)
+    return change_cluster(ctx, SwarmOperation, plan, **rules)
 
 
 @command.command("tokens")
@@ -189,44 +189,32 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     If the upgrade of a node fails, fix the cause and run this command again to continue.
     """
     from provision.access.swarm import answering_manager, members
-    from provision.cluster.credentials import consul_tls
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.ownership import require_owner
-    from provision.cluster.project.project_roles import copies_for
     from provision.cluster.swarm.upgrade import available, steps_before_plan, swarm_steps
 
-    header, shown = ("NODE", "ROLE", "DOCKER", "CHANGES"), list[Sequence[str]]()
-    plan = partial(swarm_steps, keep_backup=not no_backup, force=force)
+    header, rows = ("NODE", "ROLE", "DOCKER", "CHANGES"), list[Sequence[str]]()
 
-    def show_and_plan(operation: SwarmOperation) -> Sequence[Action[Any]]:
+    def plan(operation: SwarmOperation) -> Sequence[Action[Any]]:
+        if check and (first := steps_before_plan(operation)):
+            return first
         upgrades = available(operation)
-        if (rows := [upgrade.row() for upgrade in upgrades]) != shown:
-            shown[:] = rows
+        previous, rows[:] = rows[:], [upgrade.row() for upgrade in upgrades]
+        if rows != previous and not check:
             table(header, rows)
             click.echo()
-        return plan(operation, upgrades)
+        return swarm_steps(operation, upgrades, keep_backup=not no_backup, force=force)
 
-    if not check:
-        _change(ctx, show_and_plan)
-    # This needs no lock, and works on an imported cluster.
-    with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
-        cluster = operation.cluster
-        is_home = not cluster.store.imported.exists()
-        if check and is_home:
-            require_owner(cluster, operation.sessions, check=True)
-            consul_tls.require_key(cluster)
-        if check and (first := steps_before_plan(operation)):
-            describe([step.bound(operation) for step in first], click.echo)
-        elif check:
-            upgrades = available(operation)
-            try:
-                actions = plan(operation, upgrades)
-                if actions and is_home:
-                    copies_for(cluster.store)
-                describe([action.bound(operation) for action in actions], click.echo)
-            finally:
-                table(header, [upgrade.row() for upgrade in upgrades])
+    try:
+        if check and open_cluster(ctx).store.imported.exists():  # Only its home can upgrade it.
+            with open_operation(ctx, SwarmOperation, exclusive=False) as guest:
+                change_services(ctx, lambda _: [a.bound(guest) for a in plan(guest)], check=True)
         else:
+            _change(ctx, plan, check=check)
+    finally:
+        if check and rows:
+            table(header, rows)
+    if not check:
+        with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
             entries = members(operation.view, answering_manager(operation.view))
             click.echo()
             table(("NODE", "DOCKER"), sorted((entry.name, entry.engine) for entry in entries))

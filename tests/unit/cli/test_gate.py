@@ -77,7 +77,7 @@ def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monke
     monkeypatch.setattr("provision.stacks.commands.execute", stop)
     monkeypatch.setattr("provision.cluster.connections.engines.manager_of", stop)
     monkeypatch.setattr("provision.cluster.gate.lock.stack_locked", stop)
-    for options in ([],) if name == "swarm upgrade" else ([], ["--check"]):  # It only reads.
+    for options in ([], ["--check"]):
         with pytest.raises(Reached):
             run([*line(name), *options])
     assert files(store) == before

@@ -8,6 +8,7 @@ from provision.cluster.nodes import resize
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import autolock
 from provision.errors import MachineError
+from provision.machines.store import ClusterStore
 
 
 def outdate(lab, *numbers):
@@ -39,6 +40,12 @@ def test_a_dry_run_refuses_what_the_command_refuses(lab, monkeypatch, option):
     lab.refuse(f"swarm autolock on {option}", "no swarm manager", 1)
     lab.refuse(f"swarm rotate-tokens {option}", "no swarm manager", 1)
     assert not lab.seen("play")
+
+
+@pytest.mark.parametrize("option", ["", "--check"])
+def test_an_upgrade_and_its_dry_run_get_the_refusals_of_the_executor(lab, option):
+    with ClusterStore(lab.store.root, "lab").lock():
+        lab.refuse(f"swarm upgrade {option}", "another provision process")
 
 
 def test_a_failed_upgrade_continues_with_its_node_and_saves_the_swarm(shop):
