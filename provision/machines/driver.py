@@ -8,10 +8,10 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol, runtime_checkable
+from typing import Protocol, Self, runtime_checkable
 
 from provision import hostport
-from provision.errors import UsageError
+from provision.errors import MachineError, UsageError
 from provision.machines.destination import Destination
 from provision.transport.target import check_names, split_jump
 
@@ -24,6 +24,27 @@ INCOMPLETE = "incomplete"
 """The ``detail`` of a machine that has never completed its first boot, and so holds no data."""
 
 _HOST_KEY = re.compile(r"[a-z0-9@.-]+ [A-Za-z0-9+/]+=*")
+
+
+class Problem(str):
+    """Why a driver cannot work, and the fix. It is text, because ``Driver.check`` returns that."""
+
+    __slots__ = ("fix", "reason")
+    reason: str
+    fix: str
+
+    def __new__(cls, reason: str, fix: str | None = None) -> Self:
+        problem = super().__new__(cls, f"{reason}; {fix}" if fix else reason)
+        problem.reason, problem.fix = reason, fix or ""
+        return problem
+
+    @classmethod
+    def of(cls, text: str) -> Problem:
+        """Return a result of ``Driver.check``. Drivers of other packages write "REASON; FIX"."""
+        return text if isinstance(text, cls) else cls(*text.split("; ", 1))
+
+    def error(self, summary: str) -> MachineError:
+        return MachineError(f"{summary}: {self.reason}", hint=self.fix)
 
 
 class MachineState(enum.StrEnum):

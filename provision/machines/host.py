@@ -135,8 +135,8 @@ def docker_engine(engine: Engine) -> Diagnosis:
     name = "Docker Engine"
     problem = engine.problem()
     if problem is not None:
-        finding, _, fix = problem.partition("; ")
-        return Diagnosis(name, "fail", f"{finding}; only needed for container nodes", fix)
+        finding = f"{problem.reason}; only needed for container nodes"
+        return Diagnosis(name, "fail", finding, problem.fix)
     version = engine.info.get("ServerVersion", "?")
     return Diagnosis(name, "ok", f"{version} at {engine.url}")
 
@@ -330,8 +330,8 @@ def provider_checks(name: str, command: str) -> list[Diagnosis]:
     installed = hypervisor(name, (command,), how_to_install(name.lower()))
     if installed.status != "ok":
         return [installed]
-    problems = [problem.partition("; ") for problem in vagrant_provider.problems(name.lower())]
-    return [Diagnosis(name, "warn", finding, fix) for finding, _, fix in problems] or [
+    problems = vagrant_provider.problems(name.lower())
+    return [Diagnosis(name, "warn", problem.reason, problem.fix) for problem in problems] or [
         Diagnosis(name, "ok", f"{installed.finding}; Vagrant can use it")
     ]
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, cast
 
 from provision.errors import UsageError, did_you_mean
-from provision.machines.driver import Driver, MachineSpec
+from provision.machines.driver import Driver, MachineSpec, Problem
 
 if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
@@ -119,7 +119,7 @@ def choose_driver(
             return name, "; ".join([_REASONS.get(name, "it works"), *map(": ".join, problems)])
         problems += [("libvirt" if name == "vagrant" else name, problem) for problem in obstacles]
     # Suggest the fix for VirtualBox if it is installed, or else for containers, which need least.
-    fix = problems[0][1].partition("; ")[2]
+    fix = Problem.of(problems[0][1]).fix
     raise UsageError(
         "no driver works on this machine: " + "; ".join(map(": ".join, problems)),
         hint=f"{fix}; run `provision doctor` to see everything that is missing",

@@ -130,7 +130,8 @@ def prepare(image: str | None, provider: str | None, force: bool) -> None:
     IMAGE is a value of `provision up --image`, by default Debian's cloud image. `provision up` also
     creates the box if it is missing. Existing machines are not changed.
     """
-    from provision.errors import MachineError, UsageError
+    from provision.errors import UsageError
+    from provision.machines.driver import Problem
     from provision.machines.vagrant import boxes
     from provision.machines.vagrant.driver import VagrantDriver
     from provision.machines.vagrant.image import parse
@@ -143,8 +144,7 @@ def prepare(image: str | None, provider: str | None, force: bool) -> None:
             hint="use a codename such as trixie, or the URL or path of a .qcow2, .img or .box file",
         )
     if problems := VagrantDriver({"provider": provider or "auto"}).check():
-        reason, _, fix = problems[0].partition("; ")
-        raise MachineError(f"Vagrant cannot be used: {reason}", hint=fix)
+        raise Problem.of(problems[0]).error("Vagrant cannot be used")
     provider, _reason = choose_provider(Options(provider or "auto"))
     name = boxes.ensure(source, provider, progress, refresh=force, exact=True)
     click.echo(f"{name}: ready for {provider}")

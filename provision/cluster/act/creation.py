@@ -11,7 +11,14 @@ from provision import grouping
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.located import dump_data
-from provision.machines.driver import CheckingDriver, ClusterSpec, Endpoint, MachineSpec, Progress
+from provision.machines.driver import (
+    CheckingDriver,
+    ClusterSpec,
+    Endpoint,
+    MachineSpec,
+    Problem,
+    Progress,
+)
 from provision.machines.proxies import download_proxies, is_on_loopback
 from provision.threads import ThreadPool
 
@@ -95,10 +102,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
     _save_proxies(cluster, progress)
     if failures and (problems := cluster.driver.check()):
         # The driver itself is broken, so report one error instead of one per machine.
-        reason, _, fix = problems[0].partition("; ")
-        raise MachineError(
-            f"the driver '{cluster.driver.name}' stopped working: {reason}", hint=fix
-        )
+        raise Problem.of(problems[0]).error(f"the driver '{cluster.driver.name}' stopped working")
     raise_failures(failures, "could not be created")
     return [spec.name for spec in specs if spec.name not in running_names]
 

@@ -20,6 +20,7 @@ from urllib.parse import urlsplit
 
 from provision import processes
 from provision.errors import MachineError, UsageError
+from provision.machines.driver import Problem
 from provision.machines.installing import how_to_install
 
 if TYPE_CHECKING:
@@ -150,11 +151,11 @@ class Engine:
         if client is None:
             problem, client = self._connect()
             if client is None:
-                raise unusable_engine_error(str(problem))
+                raise unusable_engine_error(problem or "")
             self._local.client = client
         return client
 
-    def problem(self) -> str | None:
+    def problem(self) -> Problem | None:
         """Return why the Engine cannot be used and how to fix it, or None if it can be used."""
         problem, client = self._connect()
         if client is None:
@@ -205,7 +206,7 @@ class Engine:
         """Return a client for requests that the Engine answers only after writing a whole image."""
         return closing(self.connect(_IMAGE_TIMEOUT))
 
-    def _connect(self) -> tuple[str | None, DockerClient | None]:
+    def _connect(self) -> tuple[Problem | None, DockerClient | None]:
         from docker.errors import DockerException
 
         try:
@@ -213,16 +214,16 @@ class Engine:
         except DockerException as error:
             return self._explain(error), None
 
-    def _explain(self, error: Exception) -> str:
-        """Return why the Engine cannot be used and how to fix it, separated by a semicolon."""
+    def _explain(self, error: Exception) -> Problem:
+        """Return why the Engine cannot be used and how to fix it."""
         text = str(error)
         parts = urlsplit(self.url)
         if "Permission denied" in text or "PermissionError" in text:
             return _permission_problem(parts.path)
         if parts.scheme == "unix" and "FileNotFoundError" in text:
-            return f"there is no socket {parts.path}; {start_hint(parts.path)}"
+            return Problem(f"there is no socket {parts.path}", start_hint(parts.path))
         if parts.scheme == "unix" and "Connection refused" in text:
-            return f"nothing listens on {parts.path}; {start_hint(parts.path)}"
+            return Problem(f"nothing listens on {parts.path}", start_hint(parts.path))
         fix = "check DOCKER_HOST, or unset it"
         if "engine" in self._options:
             fix = (
@@ -231,20 +232,20 @@ class Engine:
             )
         # The SDK's error contains the errors that caused it. The innermost one has the reason.
         reason = re.search(r"\[Errno -?\d+\] ([^'\")]+)", text)
-        return f"{self.url} does not answer ({reason[1] if reason else text}); {fix}"
+        return Problem(f"{self.url} does not answer ({reason[1] if reason else text})", fix)
 
 
-def _permission_problem(socket: str) -> str:
+def _permission_problem(socket: str) -> Problem:
     user = pwd.getpwuid(os.getuid()).pw_name
     fix = f"run `sudo usermod -aG docker {user}`"
     with suppress(OSError, KeyError):
         group = grp.getgrgid(Path(socket).stat().st_gid)
         if user in group.gr_mem and group.gr_gid not in (os.getegid(), *os.getgroups()):
             fix = f"log out and log in again, so that this session has the group {group.gr_name}"
-    return f"{user} has no permission on {socket}; {fix}"
+    return Problem(f"{user} has no permission on {socket}", fix)
 
 
-def unsupported_reason(info: Mapping[str, Any]) -> str | None:
+def unsupported_reason(info: Mapping[str, Any]) -> Problem | None:
     """Return why an Engine cannot run nodes and how to fix it, or None if it can.
 
     Parameters:
@@ -256,7 +257,7 @@ def unsupported_reason(info: Mapping[str, Any]) -> str | None:
         reason = "it is rootless on cgroup v1, so systemd cannot start in nodes"
     else:
         return None
-    return f"{reason}; run `unset DOCKER_HOST && docker context use default`"
+    return Problem(reason, "run `unset DOCKER_HOST && docker context use default`")
 
 
 def start_hint(socket: str) -> str:
@@ -274,8 +275,7 @@ def start_hint(socket: str) -> str:
 
 def unusable_engine_error(problem: str) -> MachineError:
     """Return the error for a result of ``Engine.problem``."""
-    reason, _, fix = problem.partition("; ")
-    return MachineError(f"the Docker Engine cannot be used: {reason}", hint=fix)
+    return Problem.of(problem).error("the Docker Engine cannot be used")
 
 
 @contextmanager

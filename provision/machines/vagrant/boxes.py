@@ -10,7 +10,7 @@ from pathlib import Path
 
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines import download
-from provision.machines.driver import Progress
+from provision.machines.driver import Problem, Progress
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.releases import RELEASES
@@ -83,21 +83,19 @@ def require_usable(image: Image, provider: str) -> None:
             _file_of(image, lambda _machine, _line: None)
 
 
-def problem(image: Image, provider: str) -> str | None:
+def problem(image: Image, provider: str) -> Problem | None:
     """Return why the box of a release or of a name is not available, with the solution."""
     has_catalog = "://" in image.box or os.environ.get("VAGRANT_SERVER_URL")
     try:
         if image.kind == "name" and not has_catalog and not find(image, provider):
-            return (
-                f"Vagrant has no box {image.box} for {provider}; add it with `vagrant box add`, "
-                "or give --image the URL or path of the box"
-            )
+            fix = "add it with `vagrant box add`, or give --image the URL or path of the box"
+            return Problem(f"Vagrant has no box {image.box} for {provider}", fix)
         if image.release and not find(image, provider):
             _require_convertible(image, provider)
             if not download.cached_file(image.url):
                 _checksum_of(image)
     except ProvisionError as error:
-        return f"{error.message}; {error.hint}"
+        return Problem(error.message, error.hint)
     return None
 
 

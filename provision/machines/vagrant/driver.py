@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import platform
+import shutil
 import threading
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -17,6 +18,7 @@ from provision.machines.driver import (
     Machine,
     MachineSpec,
     MachineState,
+    Problem,
     Progress,
 )
 from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
@@ -76,15 +78,15 @@ class VagrantDriver:
 
     def check(self) -> list[str]:
         if self._options.provider != "auto":
-            return vagrant_provider.problems(self._options.provider)
+            return [*vagrant_provider.problems(self._options.provider)]
         problems = []
         for provider in ("virtualbox", "libvirt"):
             if not (provider_problems := vagrant_provider.problems(provider)):
                 return []
             problems += provider_problems
-        if problems[0].startswith("Vagrant is not installed"):
-            del problems[1:]
-        return ["no Vagrant provider works on this machine: " + "; ".join(problems)]
+        first, *others = problems if shutil.which("vagrant") else problems[:1]
+        reason = f"no Vagrant provider works on this machine: {first.reason}"
+        return [Problem(reason, "; ".join([first.fix, *others]))]
 
     def obstacles(self, specs: Sequence[MachineSpec], subnet: str | None = None) -> list[str]:
         """Return the problems of ``check``, or else those that would stop new machines later.
@@ -115,8 +117,7 @@ class VagrantDriver:
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
     ) -> None:
         if problems := self.check():
-            reason, _, fix = problems[0].partition("; ")
-            raise MachineError(f"Vagrant cannot be used: {reason}", hint=fix)
+            raise Problem.of(problems[0]).error("Vagrant cannot be used")
         sizes.check(specs)
         folder = ShapeFolder(cluster)
         is_new = "public_key" not in (folder.read() or {})

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from provision.errors import UsageError
 from provision.machines import subnets
-from provision.machines.driver import ClusterSpec
+from provision.machines.driver import ClusterSpec, Problem
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.vagrant import virtualbox
@@ -73,14 +73,14 @@ def pick_subnets(cluster: ClusterSpec, provider: str) -> tuple[str, str]:
     return str(node_subnet), str(nat_subnet)
 
 
-def host_only_problem(subnet: str | None = None) -> str | None:
+def host_only_problem(subnet: str | None = None) -> Problem | None:
     """Return why VirtualBox has no subnet for a new cluster, with the solution."""
     cluster = ClusterSpec("", cache_directory() / "new", "", Path(), subnet=subnet)
     try:
         pick_subnets(cluster, "virtualbox")
     except UsageError as error:
         scope = "" if subnet else " among those that VirtualBox allows"
-        return f"{error.message}{scope}; {error.hint}"
+        return Problem(f"{error.message}{scope}", error.hint)
     return None
 
 

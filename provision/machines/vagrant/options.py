@@ -11,7 +11,7 @@ from typing import Any
 
 from provision.errors import UsageError, did_you_mean
 from provision.machines import host_limits, subnets
-from provision.machines.driver import ClusterSpec, MachineSpec, Progress
+from provision.machines.driver import ClusterSpec, MachineSpec, Problem, Progress
 from provision.machines.vagrant import boxes, image, virtualbox
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant.networks import host_only_problem, pick_subnets
@@ -142,14 +142,14 @@ def choose_provider(
     if options.provider != "auto":
         return options.provider, "as requested"
     if problems := vagrant_provider.problems("virtualbox"):
-        return "libvirt", f"libvirt works; {problems[0].partition(';')[0]}"
+        return "libvirt", f"libvirt works; {problems[0].reason}"
     if (
         shutil.which("virsh")
         and (problem := obstacle("virtualbox", specs, subnet))
         and not vagrant_provider.problems("libvirt")
         and not obstacle("libvirt", specs)
     ):
-        return "libvirt", f"libvirt works; {problem.partition(';')[0]}"
+        return "libvirt", f"libvirt works; {problem.reason}"
     return "virtualbox", "VirtualBox is installed"
 
 
@@ -168,17 +168,21 @@ def refuse_other_hypervisor(shape: Mapping[str, Any], options: Options) -> None:
             )
 
 
-def obstacle(provider: str, specs: Sequence[MachineSpec], subnet: str | None = None) -> str | None:
+def obstacle(
+    provider: str, specs: Sequence[MachineSpec], subnet: str | None = None
+) -> Problem | None:
     """Return what would stop a working provider from creating machines, with the solution."""
     if provider == "virtualbox" and (
         problem := virtualbox.cpu_problem() or host_only_problem(subnet)
     ):
         return problem
     if any(spec.cpus != int(spec.cpus) for spec in specs):
-        return "VMs cannot have a fraction of a CPU; use a whole number"
+        return Problem("VMs cannot have a fraction of a CPU", "use a whole number")
     for text in dict.fromkeys([spec.image for spec in specs] or [None]):
         if text and re.fullmatch(r"[\w.:/-]+(:[\w.-]+|@sha256:\w+)", text):
-            return f"{text} is a container image; omit --image, or use a box or a cloud image"
+            return Problem(
+                f"{text} is a container image", "omit --image, or use a box or a cloud image"
+            )
         if problem := boxes.problem(image.parse(text), provider):
             return problem
     return None

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from provision.errors import MachineError
 from provision.machines.docker.engine import Engine
-from provision.machines.driver import ClusterSpec
+from provision.machines.driver import ClusterSpec, Problem
 from provision.machines.installing import how_to_install
 from provision.machines.vagrant import messages, virtualbox
 from provision.machines.vagrant.programs import output_of, run, run_checked, succeeds
@@ -24,22 +24,22 @@ _URI = "qemu:///system"
 _POOL = "default"
 
 
-def problems(provider: str) -> list[str]:
+def problems(provider: str) -> list[Problem]:
     """Return the problems that prevent Vagrant from using a provider, each with its solution."""
     if shutil.which("vagrant") is None:
         package = "vagrant-libvirt" if provider == "libvirt" else "vagrant"
-        return [f"Vagrant is not installed; {how_to_install(package)}"]
+        return [Problem("Vagrant is not installed", how_to_install(package))]
     return {"virtualbox": _virtualbox, "libvirt": _libvirt, "docker": _docker}[provider]()
 
 
-def _virtualbox() -> list[str]:
+def _virtualbox() -> list[Problem]:
     if shutil.which("VBoxManage") is None:
-        return [f"VirtualBox is not installed; {how_to_install('virtualbox')}"]
+        return [Problem("VirtualBox is not installed", how_to_install("virtualbox"))]
     completed = run(["VBoxManage", "--version"])
     # Without the kernel module, VBoxManage prints its version below a warning.
     output = completed.stdout + completed.stderr if completed else ""
     if completed is None or completed.returncode or "WARNING" in output:
-        return [f"VirtualBox's kernel module is not loaded; {messages.LOAD_MODULE}"]
+        return [Problem("VirtualBox's kernel module is not loaded", messages.LOAD_MODULE)]
     try:
         with vagrant_without_machines("virtualbox") as vagrant:
             vagrant.status()
@@ -47,37 +47,34 @@ def _virtualbox() -> list[str]:
         if re.search(messages.UNSUPPORTED_VERSION, error.message):
             vagrant_version = output_of(["vagrant", "--version"]).strip() or "Vagrant"
             version = ".".join(map(str, virtualbox.version()))
-            return [f"{vagrant_version} does not support VirtualBox {version}; {error.hint}"]
+            return [Problem(f"{vagrant_version} does not support VirtualBox {version}", error.hint)]
         output = error.output if isinstance(error, messages.CommandFailed) else ""
         reason = output.replace(";", ",") or error.message
         hint = error.hint or "run `vagrant status --debug` in a Vagrant project to see why"
-        return [f"Vagrant cannot use VirtualBox: {reason}; {hint}"]
+        return [Problem(f"Vagrant cannot use VirtualBox: {reason}", hint)]
     return []
 
 
-def _libvirt() -> list[str]:
+def _libvirt() -> list[Problem]:
     problems = []
     if shutil.which("virsh") is None:
-        problems.append(f"libvirt is not installed; {how_to_install('libvirt')}")
+        problems.append(Problem("libvirt is not installed", how_to_install("libvirt")))
     elif not succeeds(["virsh", "-c", _URI, "version"]):
-        problems.append(
-            "libvirt does not answer; run `sudo systemctl start libvirtd`, and join the group "
-            "libvirt"
-        )
+        fix = "run `sudo systemctl start libvirtd`, and join the group libvirt"
+        problems.append(Problem("libvirt does not answer", fix))
     if not any(shutil.which(f"qemu-system-{arch}") for arch in ("x86_64", "aarch64")):
-        problems.append(f"QEMU is not installed; {how_to_install('qemu')}")
+        problems.append(Problem("QEMU is not installed", how_to_install("qemu")))
     if shutil.which("dnsmasq", path=f"{os.environ.get('PATH', '')}:/usr/sbin") is None:
-        problems.append(f"dnsmasq is not installed; {how_to_install('dnsmasq')}")
+        problems.append(Problem("dnsmasq is not installed", how_to_install("dnsmasq")))
     if "vagrant-libvirt" not in output_of(["vagrant", "plugin", "list"]):
-        problems.append(
-            f"Vagrant's plugin for libvirt is not installed; {how_to_install('vagrant-libvirt')}"
-        )
+        fix = how_to_install("vagrant-libvirt")
+        problems.append(Problem("Vagrant's plugin for libvirt is not installed", fix))
     return problems
 
 
-def _docker() -> list[str]:
+def _docker() -> list[Problem]:
     if shutil.which("docker") is None:
-        return [f"the docker command is not installed; {how_to_install('docker-cli')}"]
+        return [Problem("the docker command is not installed", how_to_install("docker-cli"))]
     problem = Engine().problem()
     return [problem] if problem else []
 

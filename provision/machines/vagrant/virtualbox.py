@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision.machines.driver import Problem
 from provision.machines.vagrant import messages
 from provision.machines.vagrant.image import host_cpu
 from provision.machines.vagrant.programs import output_of, run, run_checked
@@ -41,19 +42,21 @@ def version() -> tuple[int, ...]:
     return _numbers(output_of(["VBoxManage", "--version"]))
 
 
-def cpu_problem() -> str | None:
+def cpu_problem() -> Problem | None:
     """Return why VirtualBox will probably not start a VM on this CPU, with the solution."""
     if host_cpu() != "x86_64":
         return None
     if "supports HW virtualization: no" in output_of(["VBoxManage", "list", "hostinfo"]):
-        return f"the CPU offers VirtualBox no virtualization; {messages.ENABLE_VIRTUALIZATION}"
+        return Problem(
+            "the CPU offers VirtualBox no virtualization", messages.ENABLE_VIRTUALIZATION
+        )
     with contextlib.suppress(OSError):
         is_loaded = any((_KVM_TAKES_CPU.parents[2] / name).exists() for name in _KVM_MODULES)
         if is_loaded and _KVM_TAKES_CPU.read_text(encoding="ascii").strip() == "Y":
             # These versions ask KVM for the CPU instead of competing with it.
             shares_cpu = version() >= (7, 2, 2) and _numbers(platform.release()) >= (6, 16)
             if not shares_cpu:
-                return f"KVM holds the CPU that VirtualBox needs; {messages.RELEASE_KVM}"
+                return Problem("KVM holds the CPU that VirtualBox needs", messages.RELEASE_KVM)
     return None
 
 

@@ -14,6 +14,7 @@ from provision.cli.app import run
 from provision.machines import host
 from provision.machines.debian_sources import Mirror
 from provision.machines.docker.engine import Engine
+from provision.machines.driver import Problem
 from provision.machines.installing import how_to_install
 from provision.machines.vagrant import provider
 from provision.machines.vagrant.driver import VagrantDriver
@@ -31,7 +32,11 @@ def doctor(tmp_path, monkeypatch, capsys):
         fakes = Fakes(tmp_path)
         fakes.install(*programs)
         fakes.answer("")
-        monkeypatch.setattr(provider, "problems", lambda name: problems.get(name, ["absent; add"]))
+        monkeypatch.setattr(
+            provider,
+            "problems",
+            lambda name: [*map(Problem.of, problems.get(name, ["absent; add"]))],
+        )
         # The real method also asks the server of the default box.
         monkeypatch.setattr(VagrantDriver, "obstacles", lambda self, *_: self.check() or obstacles)
         return run(["doctor"]), capsys.readouterr().out

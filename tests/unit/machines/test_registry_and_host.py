@@ -17,6 +17,7 @@ from provision.agent import kernel
 from provision.errors import MachineError, UsageError
 from provision.machines import host, registry
 from provision.machines.docker.engine import Engine, docker_errors, start_hint, unsupported_reason
+from provision.machines.driver import Problem
 from provision.machines.installing import how_to_install
 
 
@@ -182,3 +183,9 @@ def test_the_error_for_a_stopped_engine_suggests_doctor(tmp_path: Path) -> None:
     ):
         client.images.list()
     assert "provision doctor" in (caught.value.hint or "")
+
+
+def test_only_the_plain_text_of_other_drivers_is_split() -> None:
+    own, other = Problem.of(Problem("a; b", "c")), Problem.of("a; b; c")
+    assert own == other
+    assert (own.reason, own.fix, other.reason, other.fix) == ("a; b", "c", "a", "b; c")
