@@ -170,7 +170,8 @@ def _document(status: Status) -> dict[str, Any]:
         "last_backup": status.last_backup and asdict(status.last_backup),
         "last_restore_drill": status.last_restore_drill and asdict(status.last_restore_drill),
         "nodes": [
-            {field: getattr(node, field) for field in node.__slots__} for node in status.nodes
+            {field: getattr(node, field) for field in node.__slots__ if field != "is_manager"}
+            for node in status.nodes
         ],
         "services": None if status.services is None else list(map(asdict, status.services)),
         "certificates": [

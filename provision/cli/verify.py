@@ -169,9 +169,9 @@ class _AreaReport:
             self._add_own_failure(result)
         elif result.outcome == "failed":
             lines = result.message.splitlines()
-            findings = {str(finding): finding for _, finding in findings_of([result])}
-            reports = [findings.get(line, line) for line in lines]
-            unexplained = list(map(str, self.explanations.unexplained(result.area, reports)))
+            findings = [finding for _, finding in findings_of([result])]
+            remaining = self.explanations.unexplained(result.area, findings)
+            unexplained = "\n".join(map(str, remaining)).splitlines() if findings else lines
             if self._output.verbosity:
                 self._show_failure(result.area, [name, *lines])
             elif result.node and len(self.nodes) > grouping.FEW:
@@ -188,10 +188,9 @@ class _AreaReport:
 
     def _add_own_failure(self, result: OwnFailure) -> None:
         lines = result.message.splitlines()
-        # Only the first line can be about a node's fault; the others are values and output.
-        is_explained = bool(lines) and not self.explanations.unexplained(result.area, lines[:1])
+        remaining = self.explanations.unexplained(result.area, result.findings)
         has_fault = bool(self.explanations.faults(result.area, result.node))
-        if is_explained and has_fault and not self._output.verbosity:
+        if result.findings and not remaining and has_fault and not self._output.verbosity:
             return
         if result.node and len(self.nodes) > grouping.FEW and not self._output.verbosity:
             text = "\n".join([result.title, *lines])

@@ -64,17 +64,24 @@ class OwnFailure(CheckResult):
             imported.
         at: the line that failed.
         findings: that of a node that cannot be reached.
+        output: the end of the message, with the captured output.
     """
 
     test: str
     at: Location
     findings: Sequence[Finding]
+    output: str
 
     def __init__(
-        self, result: CheckResult, test: str, at: Location, findings: Sequence[Finding] = ()
+        self,
+        result: CheckResult,
+        test: str,
+        at: Location,
+        findings: Sequence[Finding] = (),
+        output: str = "",
     ) -> None:
         super().__init__(*astuple(result))
-        vars(self).update(test=test, at=at, findings=findings)
+        vars(self).update(test=test, at=at, findings=findings, output=output)
 
     @property
     def title(self) -> str:
@@ -125,7 +132,7 @@ def result_of_test(
     test = test.removesuffix(f"[{result.node}]")
     result = replace(result, message=_own_message(reason, report, tracebacks))
     findings = getattr(error, "findings", []) if isinstance(error, Unreachable) else []
-    return OwnFailure(result, test, at, findings)
+    return OwnFailure(result, test, at, findings, "" if tracebacks else _output(report))
 
 
 def _findings(error: BaseException | None, node: str, reason: str) -> Sequence[Finding]:
@@ -140,7 +147,7 @@ def with_teardown(earlier: CheckResult, later: CheckResult) -> CheckResult:
     if later.outcome != "failed":
         return later if earlier.outcome == "skipped" else earlier
     # The later message ends with the captured output of both.
-    reasons = [earlier.message.partition("\ncaptured ")[0], later.message]
+    reasons = [earlier.message.removesuffix(getattr(earlier, "output", "")), later.message]
     first = earlier if earlier.outcome == "failed" else later
     result = replace(
         CheckResult(*astuple(first)),
@@ -148,8 +155,10 @@ def with_teardown(earlier: CheckResult, later: CheckResult) -> CheckResult:
         seconds=round(earlier.seconds + later.seconds, 3),
     )
     if isinstance(first, OwnFailure):
-        return OwnFailure(result, first.test, first.at, first.findings)
-    return result
+        return OwnFailure(
+            result, first.test, first.at, first.findings, getattr(later, "output", "")
+        )
+    return Failure(result, [finding for _, finding in findings_of([earlier, later])])
 
 
 def result_of_import(
@@ -183,7 +192,11 @@ def _own_message(
     if tracebacks:
         output = [f"{title}:\n{text.rstrip()}" for title, text in report.sections]
         return clean("\n".join([reason, report.longreprtext, *output]))
-    return clean("\n".join([reason, *failures.captured_output(report)]))
+    return clean(reason) + _output(report)
+
+
+def _output(report: pytest.TestReport | pytest.CollectReport) -> str:
+    return clean("\n".join(["", *failures.captured_output(report)]))
 
 
 def area_of(node: pytest.Item | pytest.Collector) -> str:

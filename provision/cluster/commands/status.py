@@ -199,8 +199,8 @@ def node_rows(cluster: Cluster) -> list[NodeStatus]:
     for declared in cluster.declaration.nodes:
         endpoint = cluster.endpoints.get(declared.name)
         node = cluster.declaration.resolve(declared, endpoint.cluster_address if endpoint else "-")
-        state = states.get(node.name)
-        rows.append(NodeStatus(node.name, node.address, state or "absent", node.roles))
+        row = NodeStatus(node.name, node.address, states.get(node.name) or "absent", node.roles)
+        rows.append(replace(row, is_manager=node.swarm == "manager"))
     return rows
 
 
@@ -363,7 +363,8 @@ def ask_nodes(view: ClusterView, rows: Sequence[NodeStatus]) -> list[NodeStatus]
 
 def _unformed_parts(view: ClusterView, rows: Sequence[NodeStatus]) -> tuple[str, ...]:
     """Return the parts that were never formed. A manager that does not answer may have them."""
-    managers = [row for row in rows if row.roles.startswith("manager")]
+    names = {node.name for node in view.managers}
+    managers = [row for row in rows if row.name in names]
 
     def all_report(column: str, value: str) -> bool:
         return all(getattr(row, column) == value for row in managers) and all(

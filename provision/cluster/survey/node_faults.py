@@ -5,15 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from provision import grouping
 from provision.access.snapshot import NodeState, Program
 from provision.access.view import CLUSTER, Finding
 from provision.terminal import clean, quantity
-
-Report = TypeVar("Report", bound=Finding | str)
-"""A finding, or a line of a test that has failed without one."""
 
 MISSING, SILENT = "not installed", "no answer"
 """Values of ``NodeStatus.docker`` and ``NodeStatus.consul`` when the version is unknown."""
@@ -59,6 +56,7 @@ class NodeStatus:
     consul: str = "-"
     problem: str = ""
     unformed: tuple[str, ...] = ()
+    is_manager: bool = False
 
     def with_state(self, state: NodeState, *, has_consul: bool) -> NodeStatus:
         """Return the row with what the node has reported."""
@@ -121,7 +119,7 @@ class Explanations:
     def __init__(self, nodes: Sequence[NodeStatus]) -> None:
         self._nodes = [node.name for node in nodes]
         self._counts = {fault: 0 for node in nodes for fault in node.faults}
-        self._managers = {node.name for node in nodes if node.roles.startswith("manager")}
+        self._managers = {node.name for node in nodes if node.is_manager}
         self._shown: set[str] = set()
 
     def faults(self, area: str, subject: str) -> list[Fault]:
@@ -135,19 +133,16 @@ class Explanations:
             return faults if {fault.node for fault in faults} == set(self._nodes) else []
         return [fault for fault in faults if fault.node == subject]
 
-    def unexplained(self, area: str, findings: Iterable[Report]) -> list[Report]:
+    def unexplained(self, area: str, findings: Iterable[Finding]) -> list[Finding]:
         """Return the findings of a failed check that are neither explained nor repeated."""
         remaining, causes = [], set()
         for finding in findings:
-            line = str(finding)
-            subjects = (name for name in (*self._nodes, CLUSTER) if line.startswith(f"{name} "))
-            subject = finding.node if isinstance(finding, Finding) else next(subjects, "")
-            faults = self.faults(area, subject)
+            line, faults = str(finding), self.faults(area, finding.node)
             if not faults and _AFTER_ELECTION in line:  # The loss of the leader affects all nodes.
                 faults = [fault for name in self._managers for fault in self.faults(area, name)]
             if faults:
                 causes.update(faults)
-            elif not subject or line not in self._shown:
+            elif line not in self._shown:
                 remaining.append(finding)
                 self._shown.add(line)
         for fault in causes:

@@ -114,8 +114,11 @@ class SaveData(Action[BackupRun]):
     may_be_busy: bool
 
     def describe(self) -> str:
+        return f"save {self._subject()}"
+
+    def _subject(self) -> str:
         users = ", ".join(self.part.services)
-        return f"save {', '.join(self.part.paths)}{users and f' of {users}'} on {self.part.node}"
+        return f"{', '.join(self.part.paths)}{users and f' of {users}'} on {self.part.node}"
 
     def run(self, backup: BackupRun) -> None:
         backup.announce(self)
@@ -124,7 +127,7 @@ class SaveData(Action[BackupRun]):
             archives.pack, operation.cluster, node, self.sources, progress=operation.progress
         )
         if error := backup.add(self.part, pack):
-            line = f"{self.describe().removeprefix('save ')}: {error.message}"
+            line = f"{self._subject()}: {error.message}"
             is_busy = isinstance(error, node_ssh.ProgramFailed) and error.code == os.EX_TEMPFAIL
             if self.may_be_busy and is_busy:
                 operation.progress(clean(f"warning: not saved: {line}"))

@@ -95,7 +95,7 @@ def test_status_shows_a_fault_or_a_finding_of_all_nodes_once(
 def test_status_marks_the_stopped_node_first_and_not_its_neighbors(
     command: Command, tmp_path: Path
 ) -> None:
-    nodes = [replace(node, roles="manager") for node in NODES[:3]]
+    nodes = [replace(node, is_manager=True) for node in NODES[:3]]
     reason = 'Node moved to "unknown" state due to leadership change in cluster'
     unknown = Finding("n2", "is unknown in the swarm", reason)
     assert f"FAIL  {unknown}" in command(status_of(tmp_path, nodes, unknown), "status")

@@ -14,7 +14,7 @@ from provision.cluster.commands.status import NodeStatus
 from provision.verify.results import CheckResult, Failure
 from provision.verify.run import Verdict
 
-MESSAGES = ["n2 is down in the swarm\nn2 is not reachable", "n1 has no Consul leader"]
+MESSAGES = ["n2 is down in the swarm", "n1 has no Consul leader"]
 
 
 @pytest.fixture
@@ -34,6 +34,7 @@ def output(
             for number, message in enumerate(MESSAGES)
         ]
 
+        results[0] = Failure(results[0], [Finding("n2", "is down in the swarm")])
         results[1] = Failure(results[1], [Finding("n1", "has no Consul leader", repair=BOOTSTRAP)])
 
         def verify(*arguments: Any, started: Any, report: Any, **others: Any) -> Verdict:

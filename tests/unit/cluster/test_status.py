@@ -68,14 +68,16 @@ def test_the_fault_of_a_node_explains_its_failed_checks(state: dict[str, str], f
         NodeStatus("n2", "10.0.0.2", roles="manager", **{**HEALTHY, **state}),
     ]
     explanations = Explanations(nodes)
-    assert explanations.unexplained("swarm", ["n2 is down", "n2 is unreachable"]) == []
-    assert explanations.unexplained("swarm", ["n1 is down", "n2 is down"]) == ["n1 is down"]
+    first, second = Finding("n1", "is down"), Finding("n2", "is down")
+    assert explanations.unexplained("swarm", [second, Finding("n2", "is unreachable")]) == []
+    assert explanations.unexplained("swarm", [first, second]) == [first]
     assert explanations.lines() == [f"{fault}; 2 checks could not run there"]
 
 
 def test_a_fault_of_docker_does_not_explain_findings_about_consul() -> None:
     node = NodeStatus("n1", "10.0.0.1", roles="manager", **{**HEALTHY, "docker": "no answer"})
-    assert Explanations([node]).unexplained("consul", ["n1 is ill"]) == ["n1 is ill"]
+    finding = [Finding("n1", "is ill")]
+    assert Explanations([node]).unexplained("consul", finding) == finding
 
 
 @pytest.mark.parametrize(
@@ -83,20 +85,20 @@ def test_a_fault_of_docker_does_not_explain_findings_about_consul() -> None:
 )
 def test_an_open_engine_is_reported_even_if_the_node_is_new(state: dict[str, str]) -> None:
     node = NodeStatus("n1", "10.0.0.1", roles="manager", **{**HEALTHY, **state})
-    finding = ["n1 gives root access to everyone who can connect to Docker's port 2376"]
+    finding = [Finding("n1", "gives root access to everyone who can connect to Docker's port 2376")]
     assert Explanations([node]).unexplained("docker", finding) == finding
 
 
 def test_only_faults_of_all_nodes_explain_findings_about_the_cluster() -> None:
     healthy_node = NodeStatus("n1", "10.0.0.1", roles="manager", **HEALTHY)
     stopped_node = NodeStatus("n2", "10.0.0.2", "stopped", roles="manager")
-    finding = [f"{CLUSTER} has no leader"]
+    finding = [Finding(CLUSTER, "has no leader")]
     assert Explanations([stopped_node]).unexplained("consul", finding) == []
     assert Explanations([healthy_node, stopped_node]).unexplained("consul", finding) == finding
 
 
 def test_equal_findings_of_several_checks_are_shown_once() -> None:
     explanations = Explanations([NodeStatus("n1", "10.0.0.1", roles="manager", **HEALTHY)])
-    finding = [f"{CLUSTER} has no leader"]
+    finding = [Finding(CLUSTER, "has no leader")]
     assert explanations.unexplained("consul", finding) == finding
     assert explanations.unexplained("consul", finding) == []

@@ -103,6 +103,16 @@ def test_a(thing):
     assert output.count("something") == 1
 
 
+def test_a_failed_teardown_keeps_a_reason_that_resembles_captured_output(run: Run) -> None:
+    source = """
+import pytest
+def test_a(request):
+    request.addfinalizer(lambda: 1 / 0)
+    pytest.fail("no traffic" + chr(10) + "captured 0 packets")
+"""
+    assert "captured 0 packets" in run(source)[1]
+
+
 @pytest.mark.parametrize(
     ("file", "source", "reason"),
     [
