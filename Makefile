@@ -14,6 +14,7 @@ DATA_TESTS := cluster/test_data.py cluster/existing/test_carried_volumes.py faul
 	cluster/test_restore_drill.py cluster/workloads/test_releases.py cluster/workloads/test_walkthrough.py \
 	cluster/workloads/test_edits.py::test_edits_on_one_node_lose_no_row_and_add_no_writer \
 	cluster/test_upgrade.py::test_a_cluster_backup_comes_back_with_its_homes_and_releases
+SCALED_TESTS = $(shell grep -rl --include='*.py' mark.scaled tests/unit)
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
@@ -63,7 +64,7 @@ test-data: node-image ## Run the slow tests that protect data; CI runs them afte
 
 test-long: node-image ## Run the slow tests; AREA=cluster/consul selects some, and AGAIN=unfinished or AGAIN=failed continues
 	PROVISION_TEST_FULL_SIZE=yes $(PYTEST_ON_NODES) -m "long or scaled" --progress=reports/test-long.json --again=$(AGAIN) \
-		$(if $(AREA),$(addprefix tests/integration/,$(AREA)),tests/integration tests/compat tests/differential tests/unit/agent/test_data_generated.py)
+		$(if $(AREA),$(addprefix tests/integration/,$(AREA)),tests/integration tests/compat tests/differential $(SCALED_TESTS))
 
 test-differential: node-image ## Compare modules and Compose files with the reference on SCALE times as many, random inputs
 	DIFFERENTIAL_SCALE=$(SCALE) $(PYTEST_ON_NODES) -m differential --timeout 0 tests/integration/agent tests/differential
