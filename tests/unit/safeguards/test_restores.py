@@ -173,9 +173,7 @@ def test_nested_and_linked_folders_are_restored_together_and_each_alone(lab):
 
 
 def test_an_outdated_copy_does_not_stand_in_for_a_lost_home(shop):
-    shop.run("node drain 2")
     shop.run("cluster home shop_db --move --node 3")
-    shop.run("node activate 2")
     shop.write()
     shop.run("cluster backup")
     shop[3].power(on=False)
@@ -225,7 +223,9 @@ def test_a_restore_that_ends_after_the_switch_is_named_and_can_be_repeated(shop)
 
 def test_the_restore_of_a_reader_leaves_the_data_of_its_writer_alone(shop):
     shop.deploy(db=DB, proxy=READER | GLOBAL)
+    shop.run("node drain 2")
     shop.run("cluster home shop_db --move --node 3")
+    shop.run("node activate 2")
     shop.run("cluster backup")
     shop.run("cluster home shop_db --move --node 2")
     shop.refuse(f"{RESTORE} --service shop_proxy", "has no data")
