@@ -227,5 +227,6 @@ def test_the_restore_of_a_reader_leaves_the_data_of_its_writer_alone(shop):
     shop.run("cluster home shop_db --move --node 3")
     shop.run("node activate 2")
     shop.run("cluster backup")
+    shop.run("node drain 3")
     shop.run("cluster home shop_db --move --node 2")
     shop.refuse(f"{RESTORE} --service shop_proxy", "has no data")
