@@ -296,7 +296,8 @@ def around(
     writers |= {name for name, order in orders.items() if order == "start-first"}
     services = [name for name in (*sorted(own), *others) if not is_job(specs[name])]
     replaced = {c.id: c.name for c in users if c.service in services}
-    awaiting = AwaitServices(services, replaced, list(tie.replicas), wait or DRAIN_TIMEOUT)
+    pinned = {name: sum(counts.values()) for name, counts in tie.replicas.items()}
+    awaiting = AwaitServices(services, replaced, pinned, wait or DRAIN_TIMEOUT)
     return [
         *([tie] if tie.homes or tie.replicas or tie.volumes else []),
         *([Follow(following, members[0].service)] if following else []),

@@ -27,12 +27,12 @@ class AwaitServices(Action[Operation]):
 
     Parameters:
         replaced: the IDs of the containers that have to end, each with its name.
-        pinned: the services to unpin afterwards.
+        pinned: the services to unpin afterwards, each with the number of its tasks that ran.
     """
 
     services: Sequence[str]
     replaced: Mapping[str, str]
-    pinned: Collection[str]
+    pinned: Mapping[str, int]
     timeout: float
 
     def describe(self) -> str:
@@ -54,7 +54,7 @@ class AwaitServices(Action[Operation]):
                 "finished",
             )
         for service in self.services:
-            wait_until_running(operation, service, self.timeout)
+            wait_until_running(operation, service, self.timeout, self.pinned.get(service, 0))
         if self.pinned:
             pins.release(operation, 0, only=self.pinned)
             if swapped := list(swapped_replicas(observe(operation), self.pinned)):
@@ -79,8 +79,8 @@ def swapped_replicas(snapshot: Snapshot, services: Collection[str]) -> Iterator[
                 )
 
 
-def wait_until_running(operation: Operation, service: str, seconds: float) -> None:
-    """Wait for a service's tasks. Only warn if they do not run, because its data is in place."""
+def wait_until_running(operation: Operation, service: str, seconds: float, count: int = 0) -> None:
+    """Wait for all tasks of a service, or for ``count``. Only warn, since its data is in place."""
     homes, reason = Homes.read(operation.view), ""
     if not (spec := homes.specs.get(service)):
         return
@@ -99,8 +99,8 @@ def wait_until_running(operation: Operation, service: str, seconds: float) -> No
         # The state of an earlier update, such as a paused one, says nothing about these tasks.
         health = assess(homes.engine.get(f"/services/{segment(service)}"), tasks)
         is_updating = any(task in health.running for task in health.outdated)
-        if not (health.missing or is_updating):
-            return
+        if not is_updating and (not health.missing or 0 < count <= len(health.running)):
+            break
     if health.missing:
         operation.progress(
             clean(f"warning: service {service} does not run yet: {reason or latest_error(tasks)}")

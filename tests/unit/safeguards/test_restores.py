@@ -2,6 +2,7 @@
 
 import pytest
 
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from tests.unit.safeguards.lab import DB
 
 pytestmark = pytest.mark.usefixtures("repository")
@@ -100,6 +101,18 @@ def test_a_drain_ends_the_services_that_read_and_a_removal_the_containers_too(sh
     shop.refuse("node drain 2 --move-data", "outdated copy on lab-node-2: container plain")
     shop.run("node remove 2 --move-data --yes --delete-volumes")
     assert shop.place("shop_db") != 2
+
+
+def test_a_restore_does_not_wait_for_replicas_that_had_no_node_before(shop):
+    spread = {"replicas": 3, "placement": {"max_replicas_per_node": 1}}
+    shop.deploy(db=DB, web=READER | {"deploy": spread})
+    shop.run("cluster backup")
+    shop.run("node drain 3 --no-wait")
+    shop.sleep(30)
+    simulated = shop.now
+    assert "shop_web does not run yet" in shop.run(f"{RESTORE} --service shop_db")
+    assert shop.now - simulated < DRAIN_TIMEOUT
+    assert nodes(shop, "shop_web") == [1, 2]
 
 
 def test_a_reader_that_does_not_restart_fails_the_restore(shop):
