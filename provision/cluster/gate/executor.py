@@ -71,7 +71,7 @@ def execute(
             executions[-1].settle_and_plan(plan)
         steps = [step for execution in executions for step in execution.steps]
         if check or client.check:
-            return _dry_run(steps)
+            return _dry_run(steps, consent)
         approval = Approval(steps, consent or client.consent)
         for execution in executions:
             if execution.lock.begin(execution.steps, execution.observed_at) or approval.has_asked:
@@ -96,14 +96,17 @@ def execute_as_guest(
     guard_project(store, (effect for step in steps for effect in step.effects))
     with convert_no_answer():
         if check or caller.current().check:
-            return _dry_run(steps)
+            return _dry_run(steps, consent)
         return carry_out(steps, consent or caller.current().consent)
 
 
-def _dry_run(steps: Sequence[Step]) -> Any:
+def _dry_run(steps: Sequence[Step], consent: Consent | None) -> Any:
     """Show steps. Raises DryRunFinished unless the command reports its dry run itself."""
     result = describe(steps, caller.current().consent.show)
     if caller.current().check:
+        if consent and consent.yes:  # The command would not ask, so its refusal is certain.
+            quiet = replace(consent, show=lambda line: None, show_effect=None)
+            Approval(steps, quiet)
         raise caller.DryRunFinished
     return result
 

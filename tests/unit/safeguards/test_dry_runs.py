@@ -243,6 +243,7 @@ node label 9 disk=ssd
 node pause 9
 node promote 9
 node remove 1 --yes --delete-volumes
+node remove 2 --yes
 node replace 1 --yes
 node replace 3 --yes --release nosuch
 node upgrade 9
@@ -259,6 +260,7 @@ swarm backup garbage/file
 swarm restore garbage --yes
 swarm unlock-key --rotate
 up --managers 9
+up --nodes 1 --yes
 up --driver nosuch
 """.strip().splitlines()
 
