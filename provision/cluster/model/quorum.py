@@ -75,7 +75,7 @@ class Quorum:
         if self.tolerated > 0 and after.tolerated == 0 and not force:
             raise UsageError(
                 f"refused to {doing}: {self.cost(after)}",
-                hint="run `provision node promote` for a worker or a new node first, or use --force",
+                hint="run `provision node promote` for a worker or new node first, or use --force",
             )
 
 
