@@ -62,7 +62,8 @@ def plan(
             work = InstallUpdates(name, system.updates)
         else:
             continue
-        steps.append(Maintain(name, [work, Reboot(name, system.reboot)], retry="the same command"))
+        both = [work, Reboot(name, system.reboot)]
+        steps.append(Maintain(name, both, retry="the same command", repeats=bool(playbook)))
     effects = of_restart(snapshot.survey, [step.node for step in steps])
     stopped = {f"service {effect.name}" for effect in effects if effect.verb == "stop"}
     waits = [AwaitHealthy(), AwaitHealthy(checks=[replicas], ignored={*failing, *stopped})]

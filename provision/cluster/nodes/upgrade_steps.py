@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
+from provision.access import units
+from provision.access.view import NoAnswer
 from provision.agent import reboots, upgrades
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
@@ -51,8 +54,13 @@ class RunOwnPlaybook(Action[Operation]):
         try:
             if self.play(self.node):
                 raise MachineError(f"the playbook {self.file} failed")
-        finally:  # It may have rebooted the node.
+        finally:  # It may have rebooted the node, or left Docker or Consul stopped.
             operation.sessions.reset(operation.cluster.target(self.node))
+            node = operation.cluster.node(self.node)
+            with suppress(NoAnswer):  # The wait for the node names the cause.
+                units.start(operation.view, node, "docker")
+                if operation.view.has_consul:
+                    units.start(operation.view, node, "consul")
 
 
 @dataclass(frozen=True, slots=True)

@@ -35,6 +35,7 @@ class Maintain(Action[Operation]):
         label, wait, force: the same as for ``out_of_service``.
         retry: the command that continues an upgrade, for errors.
         later: the nodes that follow, for errors.
+        repeats: whether the same command would do the work again on the nodes that are done.
     """
 
     node: str
@@ -45,6 +46,7 @@ class Maintain(Action[Operation]):
     force: bool = True
     retry: str = ""
     later: Sequence[str] = ()
+    repeats: bool = False
 
     repairs = True
 
@@ -72,6 +74,9 @@ class Maintain(Action[Operation]):
             if self.retry:
                 retry = f"run {self.retry} to continue with {self.node}"
                 later = f"not upgraded yet: {', '.join(self.later)}" if self.later else ""
+                if self.repeats:
+                    names = " ".join([self.node, *self.later])
+                    retry, later = f"to continue, run {self.retry} for these nodes: {names}", ""
                 error.message = f"the upgrade stopped at {self.node}: {error.message}"
                 error.hint = "; ".join(filter(None, (error.hint, retry, later)))
             raise

@@ -111,3 +111,11 @@ def test_a_playbook_may_reboot_its_drained_node(cluster: CommandLine) -> None:
     cluster.run("node", "upgrade", "3", "--playbook", "own.yml", "--yes")
     assert [boot in boots for boot in everywhere(cluster, BOOT_ID)] == [True, True, False]
     cluster.wait_until_healthy()
+
+
+def test_a_node_returns_after_a_playbook_that_fails_with_its_programs_stopped(cluster):
+    tasks = "[{shell: systemctl stop docker.socket docker consul; false}]"
+    (cluster.folder / "own.yml").write_text(f"[{{hosts: all, become: true, tasks: {tasks}}}]")
+    result = cluster.run("node", "upgrade", "3", "--playbook", "own.yml", "--yes", expect=1)
+    assert f"for these nodes: {cluster.node(3)}" in result.stderr
+    cluster.wait_until_healthy()
