@@ -17,7 +17,7 @@ from datetime import UTC, datetime
 from typing import Any, Self
 
 from provision.access import repairs
-from provision.access.swarm import answering_manager, container_of, node_name
+from provision.access.swarm import RESTART_LABEL, answering_manager, container_of, node_name
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.data import UNREADABLE, examine
 from provision.agent.engine_api import Engine
@@ -283,6 +283,8 @@ class Layout:
                 return home.finding("that node is not ready for it", repairs.BOOTSTRAP)
             return home.finding("that node is down", repairs.provision("up", to="start the node"))
         if row["Spec"]["Availability"] == "drain":
+            if (row["Spec"].get("Labels") or {}).get(RESTART_LABEL, "drain") != "drain":
+                return home.finding("the restart of that node is unfinished", repairs.BOOTSTRAP)
             return home.finding(
                 "that node is drained",
                 repairs.provision("node activate", home.node, to="let it run there"),

@@ -17,6 +17,9 @@ _UNAVAILABLE_REASONS = {
 }
 """Maps the state of a node to the reason why it cannot answer for the swarm."""
 
+RESTART_LABEL = "provision.restart"
+"""Marks a node while its Engine restarts. The value is the availability that it had before."""
+
 
 @dataclass(frozen=True, slots=True)
 class Member:

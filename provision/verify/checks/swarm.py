@@ -10,6 +10,7 @@ from typing import Any
 
 from provision.access import repairs
 from provision.access.repairs import BOOTSTRAP_SWARM, READ_LOGS, UNLOCK
+from provision.access.swarm import RESTART_LABEL as RESTART_LABEL
 from provision.access.swarm import (
     Member,
     answering_manager,
@@ -28,8 +29,6 @@ from provision.verify.checks.base import Check, check
 LABEL = "provision.probe"
 """The label of the services and configs that checks create in a swarm."""
 
-RESTART_LABEL = "provision.restart"
-"""Marks a node while its Engine restarts. The value is the availability that it had before."""
 
 HOLD_LABEL = "provision.paused-for"
 """Marks a node that is paused while another one restarts. The value is the other node's ID."""
@@ -164,7 +163,7 @@ def _node_findings(node: Node, member: Member) -> Iterator[Finding]:
     if availability != node.availability:
         problem = f"has the availability '{availability}' instead of '{node.availability}'"
         if RESTART_LABEL in member.labels or HOLD_LABEL in member.labels:
-            reason = "a restart of Docker is unfinished"
+            reason = "a restart of Docker is unfinished, as after an interrupted upgrade"
             yield Finding(node.name, problem, reason, _RESTART_HINT, repair=BOOTSTRAP_SWARM)
         elif UPGRADE_LABEL in member.labels:
             choices = (

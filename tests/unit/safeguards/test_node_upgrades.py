@@ -69,6 +69,13 @@ def test_the_upgrade_stops_at_a_node_that_does_not_come_back_healthy(unformed, c
     assert lab.seen("installs") == ["lab-node-2 installs updates"]
 
 
+def test_an_interrupted_upgrade_is_no_reason_to_give_data_up(shop):
+    outdate(shop, "curl")
+    with shop.at("lab-node-2 installs", interrupt):
+        shop.run("node upgrade", EXIT_ABORTED)
+    assert "the restart of that node is unfinished" in shop.run("cluster home")
+
+
 def test_a_service_that_was_broken_before_does_not_prevent_updates(lab):
     outdate(lab, "curl")
     lab.failing_checks = ["swarm.services"]
@@ -140,6 +147,8 @@ def test_a_playbook_runs_on_each_drained_node_until_it_fails(lab):
     assert output.index("lab-node-2: drained") < output.index("ok: [lab-node-2]")
     assert "stopped at lab-node-3: the playbook own.yml failed" in output
     assert "lab-node-1: drained" not in output
+    assert "for these nodes: lab-node-3 lab-node-1" in output
+    assert lab.seen("lab-node-3 .*systemctl start .*docker")
     assert (lab.seen("installs"), availabilities(lab)) == ([], ["active"] * 3)
 
 
