@@ -254,9 +254,10 @@ class Cluster:
             name = f"{self.name}-node-{name}"
         names = self.declaration.names
         if name not in names:
+            guess = None if name_or_number.isdigit() else did_you_mean(name, names)
             raise UsageError(
                 f"cluster '{self.name}' has no node '{name_or_number}'",
-                hint=did_you_mean(name, names) or f"use one of: {', '.join(names)}",
+                hint=guess or f"use one of: {', '.join(names)}",
             )
         endpoint = self.endpoints.get(name)
         address = endpoint.cluster_address if endpoint else ""

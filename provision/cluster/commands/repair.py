@@ -178,4 +178,4 @@ def _restart(operation: Operation, trouble: Trouble, paths: Sequence[str]) -> No
         )
     arguments = trouble.program, addresses, list(trouble.files), list(paths), trouble.reason
     for note in operation.view.call(node, health.restart, *arguments, action="repair its files"):
-        operation.progress(clean(f"warning: {node.name}: unusable and {note}"))
+        operation.progress(clean(f"warning: {node.name}: a damaged file was {note}"))

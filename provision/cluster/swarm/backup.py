@@ -77,7 +77,8 @@ def plan(
     except OSError as error:
         raise UsageError(f"cannot write {file}: {error.strerror}") from error
     node = operation.cluster.node(name) if name else _choose_manager(operation, _members(operation))
-    return [SaveState(_collect_metadata(operation, node, ()).host, file, vault)]
+    notes = [f"note: this replaces {file}"] if file.is_file() else []
+    return [SaveState(_collect_metadata(operation, node, ()).host, file, vault, notes=notes)]
 
 
 def save(
