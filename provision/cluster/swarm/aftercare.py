@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from provision.access import snapshot
-from provision.access.swarm import answering_manager
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.swarm import restart
 from provision.cluster.swarm.comeback import restart_docker
+from provision.cluster.swarm.comeback import revive_services as revive_services
 from provision.errors import MachineError
 from provision.terminal import clean
-from provision.verify.checks import network, network_agents, services
+from provision.verify.checks import network, network_agents
 
 _SHORT_WAIT = 15.0
 _REJOIN_TIMEOUT = 60.0
@@ -58,11 +57,3 @@ def mend_networks(operation: Operation) -> None:
         with restart.out_of_service(operation, node := cluster.node(finding.node)):
             restart_docker(operation, node)
         restarted.add(finding.node)
-
-
-def revive_services(operation: Operation) -> None:
-    """Start the services that stopped with their node, and that Swarm takes for finished."""
-    view = operation.view
-    for name in services.stopped_services(view):
-        replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
-        operation.progress(clean(f"note: started service {name} again"))

@@ -11,15 +11,17 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from provision.access.swarm import Member, members, swarm_of, tasks
+from provision.access.swarm import Member, answering_manager, members, swarm_of, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent import restart as agent
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.placement import hold
+from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.swarm.autolock import has_lost_networks, unlock
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, idle_tasks, latest_error
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
+from provision.verify.checks.services import stopped_services
 from provision.verify.checks.swarm import RESTART_LABEL
 from provision.waiting import attempts
 
@@ -58,6 +60,14 @@ def restart_docker(operation: Operation, node: Node) -> None:
     # Docker's unit allows only three starts per minute, and reset-failed clears that count.
     operation.view.run(node, "systemctl", "reset-failed", "docker.socket", "docker")
     operation.module(node, "command", {"argv": ["systemctl", "restart", "docker"]}, _START_TIMEOUT)
+
+
+def revive_services(operation: Operation) -> None:
+    """Start the services that stopped with their node, and that Swarm takes for finished."""
+    view = operation.view
+    for name in stopped_services(view):
+        replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
+        operation.progress(clean(f"note: started service {name} again"))
 
 
 def interrupted(view: ClusterView, names: Collection[str] = ()) -> list[Node]:

@@ -34,7 +34,7 @@ from provision.cluster.survey.restart import (
     require_room,
 )
 from provision.cluster.swarm import autolock
-from provision.cluster.swarm.comeback import Returning, bring_back, interrupted
+from provision.cluster.swarm.comeback import Returning, bring_back, interrupted, revive_services
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
 from provision.errors import MachineError, ProvisionError
 from provision.runner.events import Event, HostFinished
@@ -247,6 +247,8 @@ def _look(operation: Operation, node: Node, wait: float) -> tuple[Survey, Node |
     manager = hold.manager_of(operation.view, identity, node)
     if manager is not None:
         _finish_others(operation, manager, identity, wait)
+        # A restart deletes ended containers, and only they show that a task was cut short.
+        revive_services(operation)
         survey = survey_of(node.name, manager.name)
         if survey.nodes[manager.name].services is not None:
             return survey, manager

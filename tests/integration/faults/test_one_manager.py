@@ -77,6 +77,15 @@ def test_a_reboot_restarts_servers_but_no_finished_task(cluster):
     assert cluster.sh(1, "docker service ps -q finished") == finished
 
 
+def test_a_second_restart_does_not_hide_a_stopped_service(cluster):
+    cluster.sh(1, "docker stop $(docker ps -qf name=keeper)")
+    eventually(lambda: "swarm.services" in cluster.report()[0], "status names the service")
+    play = "[{hosts: all, become: true, tasks: [{command: systemctl restart docker}]}]"
+    (cluster.folder / "own.yml").write_text(play)
+    assert "started service keeper again" in cluster("node upgrade 1 --playbook own.yml --yes")
+    cluster.assert_data()
+
+
 def test_a_deployment_starts_a_stopped_service(cluster):
     deploy = {
         "endpoint_mode": "dnsrr",
