@@ -121,7 +121,7 @@ class Customer:
         """Wait for new rows, fail if any were ever missing, and return the database's node."""
         count = len(self.acknowledged)
         eventually(lambda: len(self.acknowledged) > count + 3, "rows are written", timeout=timeout)
-        assert not self.losses
+        assert not self.losses, self.losses
         return self.node
 
 

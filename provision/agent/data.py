@@ -307,7 +307,7 @@ def users(
         return parents and mount["RW"] and is_data and any(is_in(path, mounted) for path in paths)
 
     containers = []
-    for row in _engine("GET", "/containers/json"):
+    for row in _engine("GET", "/containers/json" + "?all=1" * ("created" in states)):
         affected = list(filter(is_affected, row.get("Mounts") or ()))
         if affected and row["State"] in states:
             containers.append(
@@ -316,6 +316,8 @@ def users(
                     "name": min(row["Names"], key=len).lstrip("/"),
                     "service": (row.get("Labels") or {}).get(SERVICE_LABEL, ""),
                     "writes": any(mount["RW"] for mount in affected),
+                    "state": row["State"],
+                    "age": time.time() - row.get("Created", 0),
                 }
             )
     return containers

@@ -30,6 +30,12 @@ Progress = Callable[[str], None]
 STOP_TIMEOUT = 120.0
 """Seconds to wait until no container writes to the data."""
 
+ACTIVE = ("running", "paused", "restarting")
+
+_START_SECONDS = 15
+"""How long after its creation the container of a task counts as starting."""
+
+_COPIES = 3
 _PROGRESS_SECONDS = 15
 _MODULES = {
     "pack": (stored, data, data_packing),
@@ -52,23 +58,62 @@ main({step!r}, {arguments!r})"""
 def writers(
     operation: Operation, node: str, sources: Sequence[str], *, parents: bool
 ) -> list[dict[str, Any]]:
-    """Return the containers that can write to sources, or with ``parents``, to a folder above."""
-    states, target = ["running", "paused", "restarting"], operation.cluster.node(node)
+    """Return the containers that can write to sources, or with ``parents``, to a folder above.
+
+    This includes those that have ended, and those that have not started.
+    """
+    states, target = (
+        [*ACTIVE, "created", "exited", "removing", "dead"],
+        operation.cluster.node(node),
+    )
     action = "list its containers"
     users = operation.view.call(target, data.users, sources, states, parents, action=action)
     return [user for user in users if user["writes"]]
 
 
+def _may_write(row: Mapping[str, Any]) -> bool:
+    # A node still starts a task that Swarm has just shut down, if it had begun to prepare it.
+    is_starting = row["service"] and row["state"] == "created" and 0 <= row["age"] < _START_SECONDS
+    return bool(is_starting or row["state"] in ACTIVE)
+
+
 def await_writers(
     operation: Operation, node: str, sources: Sequence[str], *, parents: bool = False
-) -> None:
-    """Wait until these containers have stopped. Raises MachineError."""
+) -> dict[str, str]:
+    """Wait until these containers rest, and return their states by ID. Raises MachineError."""
     for _ in attempts(STOP_TIMEOUT):
-        if not (rows := writers(operation, node, sources, parents=parents)):
+        rows = writers(operation, node, sources, parents=parents)
+        if not (names := [row["name"] for row in rows if _may_write(row)]):
+            return {row["id"]: row["state"] for row in rows}
+    raise _still_writing(node, names)
+
+
+def copy_at_rest(
+    operation: Operation,
+    node: str,
+    sources: Sequence[str],
+    copy: Callable[[], object],
+    *,
+    parents: bool = False,
+) -> None:
+    """Make a copy that replaces the original, and so needs its last write. Raises MachineError."""
+    for _ in range(_COPIES):
+        before = await_writers(operation, node, sources, parents=parents)
+        copy()
+        names = [
+            row["name"]
+            for row in writers(operation, node, sources, parents=parents)
+            if _may_write(row) or before.get(row["id"], "created") == "created" != row["state"]
+        ]
+        if not names:
             return
-    names = ", ".join(row["name"] for row in rows)
-    raise MachineError(
-        clean(f"the data is unchanged, because containers do not stop: {names}"),
+        operation.progress(clean(f"note: {node}: {', '.join(names)} started during the copy"))
+    raise _still_writing(node, names)
+
+
+def _still_writing(node: str, names: Sequence[str]) -> MachineError:
+    return MachineError(
+        clean(f"the data is unchanged, because containers do not stop: {', '.join(names)}"),
         host=node,
         hint="stop them, and run the same command again",
     )

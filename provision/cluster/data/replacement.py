@@ -7,6 +7,7 @@ import os
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import IO, Any
 
@@ -57,10 +58,9 @@ def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) ->
         extract(file, {})  # This reads every entry as the new machine will, and keeps none.
 
     if names:
-        store(saved, DATA, pack)
+        copy = partial(store, saved, DATA, pack)
+        archives.copy_at_rest(operation, node.name, names, copy, parents=True)
         digests[DATA] = _digest(saved.folder / DATA)
-    if writers := archives.writers(operation, node.name, names, parents=True):
-        raise MachineError(f"{_names(writers)} started during the copy", host=node.name)
     saved.volumes = [
         {"Name": row["Name"], "Labels": row.get("Labels"), "DriverOpts": row.get("Options")}
         for row in cargo.volumes
@@ -75,13 +75,12 @@ def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) ->
 
 def _stop_writers(operation: Operation, node: Node, saved: SavedVolumes, names: list[str]) -> None:
     writers = archives.writers(operation, node.name, names, parents=True)
-    if plain := [row for row in writers if not row["service"]]:
+    if plain := [row for row in writers if not row["service"] and row["state"] in archives.ACTIVE]:
         identities = [row["id"] for row in plain]
         saved.stopped = sorted({*saved.stopped, *identities})
         saved.write(keep=[IMAGES])
         _run(operation, node, "docker", "stop", "--", *identities)
         operation.progress(f"{node.name}: stopped {_names(plain)}")
-    archives.await_writers(operation, node.name, names, parents=True)
 
 
 def store(saved: SavedVolumes, name: str, write: Callable[[IO[bytes]], object]) -> None:

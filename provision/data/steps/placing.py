@@ -77,10 +77,12 @@ class Transfer(Action[Operation]):
         origin = cluster.node(self.origin)
         copies = operation.view.call(origin, data.examine, sources, False, action="find its data")
         paths = {source: copy["path"] for source, copy in copies.items() if source in sources}
-        archives.pipe(
+        stream = partial(
+            archives.pipe,
             partial(archives.pack, cluster, self.origin, sources, progress=operation.progress),
             partial(archives.unpack_all, cluster, self.node, paths, self.sources),
         )
+        archives.copy_at_rest(operation, self.origin, sources, stream)
 
 
 @dataclass(frozen=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import shutil
 import subprocess
 import sys
@@ -218,7 +219,17 @@ def test_a_drain_names_the_service_and_a_killed_move_continues(shop, customer):
     shop("node drain 2 --move-data")
     assert customer.check() == shop.node(1)
     shop("node activate 2")
-    assert "the previous files are in" in shop("cluster home shop_db --move")
+
+
+def test_a_move_has_the_last_write_of_a_container_that_starts_during_its_copy(shop, customer):
+    lock = "/run/provision-volumes.lock"
+    script = f"""until grep -q "[-]>.*:$(stat -c %i {lock}) " /proc/locks; do sleep 0.2; done
+        docker run -d --name late -v shop_rows:/d {database.IMAGE} sh -c 'sleep 9; date >/d/late'"""
+    shop.on(1, shlex.join(["systemd-run", "flock", lock, "sh", "-c", script]))
+    output = shop("cluster home shop_db --move")
+    assert "late started during the copy" in output and "the previous files are in" in output
+    assert shop.on(2, f"cat {VOLUMES}/shop_rows/_data/late")
+    shop.on(1, "docker rm late")
     assert customer.check() == shop.node(2)
 
 

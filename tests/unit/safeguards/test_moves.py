@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import fcntl
+import time
 
 import pytest
 
+from provision.agent.survey.stored import SERVICE_LABEL
+from provision.cluster.data import archives
 from tests.unit.safeguards.lab import DB
 
 MOVE = "cluster home shop_db --move --node 3"
@@ -19,6 +22,32 @@ def test_a_move_waits_for_the_last_write_and_keeps_all_other_files(shop):
     assert shop[2].rows("data") == shop.written["data"]
     assert shop[3].renamed_rows("data") == {"stray"}
     assert not list(shop[2].root.rglob("provision-home-*"))
+
+
+@pytest.mark.parametrize("line", [MOVE, "node replace 2 --yes"])
+@pytest.mark.parametrize("ending", ["signal", "stop"])
+def test_the_copy_is_repeated_for_a_writer_that_starts_late(shop, monkeypatch, line, ending):
+    def pack_and_start(*arguments, **options):
+        pack(*arguments, **options)
+        if not late:
+            late.append(shop[2].start("late", "data"))
+            getattr(late[0], ending)()
+
+    pack, late = archives.pack, []
+    monkeypatch.setattr(archives, "pack", pack_and_start)
+    assert "late started during the copy" in shop.run(line, 0 if line == MOVE else 2)
+    if line != MOVE:  # The deletion of the new container needs a new plan.
+        shop.run(line)
+    assert shop[shop.place("shop_db")].rows("data") == shop.written["data"]
+
+
+@pytest.mark.parametrize(("age", "code"), [(0, 1), (3600, 0)])
+def test_a_task_that_is_about_to_start_counts_as_a_writer(shop, age, code):
+    task = shop[2].start("starting", "data")
+    task.stop()
+    row = task.describe("starting") | {"State": "created", "Labels": {SERVICE_LABEL: "shop_db"}}
+    task.describe = lambda identity: row | {"Created": time.time() - age}
+    assert ("do not stop: starting" in shop.run(MOVE, code)) == bool(code)
 
 
 def test_nothing_is_copied_while_a_writer_does_not_stop(shop):
