@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from provision.runner.fact_cache import FactCache
 
 
+AS_ANSIBLE = "PROVISION_AS_ANSIBLE"
+"""The environment variable that turns off the runner's tolerances."""
 OPTIONS = {
     "become_method": "become_method",
     "become_password_file": "become_password_file",
@@ -76,11 +78,13 @@ class AnsibleSettings:
         file: the ansible.cfg that was read, or None.
         unused: settings that have an effect in Ansible, but not in provision.
         values: the settings by ``Setting.field``.
+        as_ansible: whether `AS_ANSIBLE` is on.
     """
 
     file: Path | None = None
     unused: list[str] = field(default_factory=list)
     values: dict[str, Any] = field(default_factory=dict)
+    as_ansible: bool = False
 
     def get(self, name: str, default: Any = None) -> Any:
         return self.values.get(name, default)
@@ -188,6 +192,7 @@ def read_settings(
         UsageError: the file is not valid, or a value has the wrong type.
     """
     settings = AnsibleSettings(_find_file(environment, trust_folder))
+    settings.as_ansible = _flag(environment.get(AS_ANSIBLE) or "no", f"${AS_ANSIBLE}")
     file_values = _read_file(settings.file) if settings.file else {}
     for setting in SETTINGS:
         text = environment.get(setting.variable)
@@ -283,8 +288,10 @@ def _parse(setting: Setting, text: str, folder: Path, source: str) -> Any:
         if not text.isdecimal() or (setting.kind == "number" and int(text) < 1):
             raise UsageError(f"{source}: '{text}' is not a positive number")
         return int(text) if setting.kind == "count" else int(text) or None
-    if setting.kind == "flag":
-        if text.lower() not in TRUE_WORDS | FALSE_WORDS:
-            raise UsageError(f"{source}: '{text}' is neither true nor false")
-        return text.lower() in TRUE_WORDS
-    return text
+    return _flag(text, source) if setting.kind == "flag" else text
+
+
+def _flag(text: str, source: str) -> bool:
+    if text.lower() not in TRUE_WORDS | FALSE_WORDS:
+        raise UsageError(f"{source}: '{text}' is neither true nor false")
+    return text.lower() in TRUE_WORDS

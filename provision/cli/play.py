@@ -359,6 +359,7 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
         connection=values["connection"],
         verbosity=values["verbosity"],
         strict=values["strict"],
+        as_ansible=configured.as_ansible,
     )
 
 

@@ -60,6 +60,7 @@ class RunOptions:
         ansible_managed: The text of ``ansible_managed`` in templates. It can contain ``{file}``,
             ``{host}``, ``{uid}`` and codes such as ``%Y`` for the template's modification time.
         strict: Treat an unknown tag or a missing file of ``vars_files`` as an error.
+        as_ansible: Fail and report changes where Ansible does, without provision's tolerances.
     """
 
     check: bool = False
@@ -106,6 +107,7 @@ class RunOptions:
     allow_broken_conditionals: bool = False
     ansible_managed: str = "Ansible managed"
     strict: bool = False
+    as_ansible: bool = False
 
     def __post_init__(self) -> None:
         if self.forks < 1:

@@ -340,7 +340,7 @@ class TaskExecutor:
 
     def _skip_in_check_mode(self, result: Result, scope: Scope) -> Result:
         """Turn a failure that only check mode causes into a skip."""
-        if not self._run.options.check:
+        if not self._run.options.check or self._run.options.as_ansible:
             return result
         collected = self._run.collected(self.host)
         adjusted = check_mode.skip_if_guess_failed(self.task, scope, collected, result)
