@@ -116,12 +116,13 @@ def command(
     import tempfile
 
     from provision.cli.ansible_cfg import read_settings
-    from provision.cli.testing import checkout, inputs, runners, stages
-    from provision.cli.testing.molecule import options as scenario_options
-    from provision.cli.testing.molecule import sequence
-    from provision.cli.testing.molecule.scenario import Scenario
+    from provision.cli.testing import inputs, runners, scenario_options
+    from provision.cli.testing.commands import ClusterCommands
     from provision.machines.places import PENDING_HANDLERS_FILE, cluster_folder
     from provision.machines.releases import release
+    from provision.testing import checkout, discovery, stages
+    from provision.testing.molecule import sequence
+    from provision.testing.molecule.scenario import Scenario
 
     given = settings(ctx)
     if on == "":  # An unset variable must not select the default cluster.
@@ -155,7 +156,7 @@ def command(
         else scenario_options.unused_scenarios(subject or Path())
     )
     has_tests = not scenario and (tests or not no_tests)
-    test_paths = inputs.find_tests(subject, tests, notes.append) if has_tests else []
+    test_paths = discovery.find_tests(subject, tests, notes.append) if has_tests else []
     if creating["no_install"] and not (playbooks or test_paths):
         raise UsageError(
             "there is nothing to test on plain nodes",
@@ -179,7 +180,9 @@ def command(
                 cluster_folder(common.workspace, common.cluster) / PENDING_HANDLERS_FILE
             )
         trial = stages.Trial(
-            common=common,
+            commands=ClusterCommands(common),
+            uses_ansible=runner == runners.ANSIBLE,
+            vault=common.passwords.vault,
             runner=runners.named(runner, common, folder / stages.CODE_QUALITY),
             title=" ".join(map(str, playbooks)),
             arguments=arguments,

@@ -15,6 +15,10 @@ _FOLDERS = {
 }
 _STACKS = "builds docker_client examples mounted_files planning.fitting project releases"
 _DATA = "backups.contents backups.rebuilding data.restic"
+_TESTING = (
+    "checkout node_tests stages molecule.config molecule.inventory molecule.platforms "
+    "molecule.scenario molecule.sequence"
+)
 
 MOVED = (
     {
@@ -30,6 +34,7 @@ MOVED = (
         f"provision.cluster.{name}": f"provision.data.{name.partition('.')[2]}"
         for name in _DATA.split()
     }
+    | {f"provision.cli.testing.{name}": f"provision.testing.{name}" for name in _TESTING.split()}
     | {"provision.cluster.swarm.data_homes": "provision.cluster.placement.restored"}
     | {"provision.cluster.swarm.placement": "provision.cluster.swarm.drain"}
 )

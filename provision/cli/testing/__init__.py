@@ -1,5 +1,5 @@
-"""The parts of `provision test`.
+"""Connect the command line to ``provision.testing``.
 
-``inputs`` checks the command line and finds the tests with ``node_tests``; ``stages`` runs them.
-``runners`` plays the playbook with provision's runner or with ansible-playbook.
+``inputs`` and ``scenario_options`` check the options of `provision test`.
+``runners`` and ``commands`` let a test run playbooks, `provision up` and `provision verify`.
 """

@@ -1,16 +1,10 @@
-"""Check the command line of `provision test`, and find its playbook and tests."""
+"""Check the command line of `provision test`."""
 
 from __future__ import annotations
 
 import itertools
-import json
-import os
 import re
-import subprocess
-import sys
-import tempfile
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 from pathlib import Path
@@ -18,22 +12,18 @@ from typing import Any
 
 import click
 
-from provision import grouping, processes
 from provision.cli import play
 from provision.cli.context import Settings
 from provision.cli.deprecated.options import translated
 from provision.cli.password_options import take_passwords
-from provision.cli.testing.checkout import is_role
 from provision.cli.variables import parse_extra_vars
 from provision.cli.vault_passwords import vault_from
 from provision.cluster.commands.throwaway import ADDRESS_VARIABLES
 from provision.errors import UsageError
 from provision.machines.releases import release
+from provision.testing.checkout import is_role
 
 _COLLECTION_PLAYBOOK = re.compile(r"\w+\.\w+\.(?!ya?ml$)\w+")
-_OF_MODULES = ("unit", "units", "integration", "sanity")
-"""The folders in tests/ in which roles test their own modules."""
-_COLLECTION_TIMEOUT = 120.0
 
 
 def play_options(common: Settings, arguments: Sequence[str]) -> dict[str, Any]:
@@ -139,78 +129,3 @@ def require_groups(groups: Sequence[str]) -> None:
                 f"--group cannot be {group!r}",
                 hint="name one group of the playbook's `hosts`, such as web; repeat it for more",
             )
-
-
-def write_playbook(role: Path, folder: Path) -> Path:
-    """Write a playbook that applies a role to all nodes. It needs the role in the roles path."""
-    name = role.resolve().name
-    only_play = {"name": name, "hosts": "all", "become": True, "roles": [{"role": name}]}
-    playbook = folder / "role.yml"
-    playbook.write_text(json.dumps([only_play], ensure_ascii=False), encoding="utf-8")
-    return playbook
-
-
-def find_tests(
-    subject: Path | None, given: Sequence[str], note: Callable[[str], object] = str
-) -> Sequence[Path | str]:
-    """Return the given tests, or else those in tests/ of the role or the project.
-
-    Parameters:
-        note: is told about the project's tests that are not meant for nodes.
-
-    Raises:
-        UsageError: a given path contains no tests.
-    """
-    for path in given:
-        if not (Path(path.partition("::")[0]).is_file() or _test_files(Path(path))):
-            raise UsageError(
-                f"there are no tests in {path}",
-                hint="name a Python file, or a folder with files such as test_web.py",
-            )
-    if given:
-        return given
-    if subject is not None and subject.is_dir():
-        folder = subject / "tests"
-        files = _test_files(folder)
-        of_modules = [file for file in files if file.relative_to(folder).parts[0] in _OF_MODULES]
-        selected = sorted({*files} - {*of_modules} | {*_for_nodes(of_modules, folder, note)})
-        return [folder] if files and selected == files else selected
-    for folder in dict.fromkeys([(subject or Path()).parent / "tests", Path("tests")]):
-        files = _test_files(folder)
-        selected = _for_nodes(files, folder, note)
-        if others := [str(file) for file in files if file not in selected]:
-            note(
-                f"skipping tests that use no node: {grouping.names(others)}; "
-                f"`--tests {folder}` runs them too"
-            )
-        if selected:
-            return selected if others else [folder]
-    return []
-
-
-def _for_nodes(files: list[Path], folder: Path, note: Callable[[str], object]) -> list[Path]:
-    """Return the files that are meant for nodes, or all if pytest gives no answer."""
-    if not files:
-        return []
-    root = folder.resolve()
-    with tempfile.TemporaryDirectory(prefix="provision-test-") as scratch:
-        answer = Path(scratch, "answer.json")
-        paths = [root, answer, *(root / file.relative_to(folder) for file in files)]
-        # Code that runs on import must not reach the user's selected cluster.
-        no_cluster = {"PROVISION_CLUSTER": "not-yet-created", "ANSIBLE_INVENTORY": os.devnull}
-        with suppress(subprocess.TimeoutExpired):
-            processes.run(
-                [sys.executable, "-P", "-m", "provision.cli.testing.node_tests", *map(str, paths)],
-                env=os.environ | no_cluster,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-                timeout=_COLLECTION_TIMEOUT,
-            )
-        if answer.exists():
-            return list(itertools.compress(files, json.loads(answer.read_bytes())))
-    note(f"all tests in {folder} run, because pytest cannot list them; select some with --tests")
-    return files
-
-
-def _test_files(folder: Path) -> list[Path]:
-    return sorted({*folder.rglob("test_*.py"), *folder.rglob("*_test.py")})

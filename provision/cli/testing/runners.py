@@ -10,11 +10,11 @@ import shutil
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import chdir, contextmanager, redirect_stdout
+from collections.abc import Mapping, Sequence
+from contextlib import redirect_stdout
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 from xml.etree import ElementTree as ET
 
 import click
@@ -27,18 +27,9 @@ from provision.errors import EXIT_ABORTED, UsageError
 from provision.inventory.vault import Vault
 from provision.report.record import Outcome, PlayRecord, Recorder, TaskRecord
 from provision.runner.events import Status
+from provision.testing.tools import Runner
 
 ANSIBLE = "ansible-playbook"
-
-
-class Runner(Protocol):
-    """A program that takes the arguments of ansible-playbook. Both methods return its exit code."""
-
-    def check(self, arguments: Sequence[str]) -> int:
-        """Check the syntax, and print only what is wrong."""
-
-    def play(self, arguments: Sequence[str], recorder: Recorder) -> int:
-        """Run the playbooks, and record the result of each task."""
 
 
 def named(name: str, common: Settings, code_quality: Path) -> Runner:
@@ -140,37 +131,6 @@ class AnsibleRunner:
         if code == EXIT_ABORTED:
             raise KeyboardInterrupt
         return code if code >= 0 else 1
-
-
-@dataclass(frozen=True, slots=True)
-class RunnerIn:
-    """Runs another runner in a folder and with variables that must not affect the nodes' driver."""
-
-    runner: Runner
-    folder: Path
-    variables: Mapping[str, str]
-
-    def check(self, arguments: Sequence[str]) -> int:
-        with environment(self.folder, self.variables):
-            return self.runner.check(arguments)
-
-    def play(self, arguments: Sequence[str], recorder: Recorder) -> int:
-        with environment(self.folder, self.variables):
-            return self.runner.play(arguments, recorder)
-
-
-@contextmanager
-def environment(folder: Path, variables: Mapping[str, str]) -> Iterator[None]:
-    """Change the current folder and the environment until the block ends."""
-    previous = {name: os.environ[name] for name in variables if name in os.environ}
-    os.environ.update(variables)
-    try:
-        with chdir(folder):
-            yield
-    finally:
-        for name in variables:
-            os.environ.pop(name, None)
-        os.environ.update(previous)
 
 
 def _play(suite: ET.Element, *, is_rescued: bool) -> PlayRecord:

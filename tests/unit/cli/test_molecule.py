@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from provision.cli.ansible_cfg import AnsibleSettings
-from provision.cli.testing.checkout import Checkout
-from provision.cli.testing.inputs import find_tests
-from provision.cli.testing.molecule.config import interpolate
-from provision.cli.testing.molecule.options import find_scenario
-from provision.cli.testing.molecule.scenario import Scenario
+from provision.cli.testing.scenario_options import find_scenario
 from provision.inventory import load_inventory
+from provision.testing.checkout import Checkout
+from provision.testing.discovery import find_tests
+from provision.testing.molecule.config import interpolate
+from provision.testing.molecule.scenario import Scenario
 from tests.compat import ansible_venv
 
 DEFAULT = Path("molecule/default")

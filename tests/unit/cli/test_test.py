@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from provision.cli.testing.inputs import find_tests
-from provision.cli.testing.stages import own_folder
 from provision.cluster.commands.throwaway import declare
 from provision.cluster.project.project_file import read_project_file
+from provision.testing.discovery import find_tests
+from provision.testing.stages import own_folder
 
 
 @pytest.mark.parametrize(

@@ -16,15 +16,13 @@ from pathlib import Path
 from xml.etree import ElementTree as ET
 
 from provision import processes
-from provision.cli.ansible_cfg import read_settings
-from provision.cli.testing import stages
-from provision.cli.testing.checkout import ansible_program
-from provision.cli.testing.molecule.scenario import Scenario, Step
-from provision.cli.testing.runners import AnsibleRunner, RunnerIn, environment
 from provision.errors import ProvisionError
 from provision.installed_ansible import installed_ansible
-from provision.machines.store import ClusterStore
 from provision.report.record import CheckRecord, CommandRecord
+from provision.testing import stages
+from provision.testing.checkout import ansible_program
+from provision.testing.molecule.scenario import Scenario, Step
+from provision.testing.tools import RunnerIn, environment
 
 _REPORTS = {
     "converge": "play",
@@ -41,17 +39,16 @@ def run(trial: stages.Trial, scenario: Scenario) -> None:
     Raises:
         ProvisionError: a step has failed.
     """
-    common = trial.common
     with stages.reporting(trial) as record:
         with environment(scenario.folder, scenario.variables):
-            configured = read_settings(os.environ, warn=False)
+            configured = trial.commands.ansible_config()
         installed = scenario.checkout.install(scenario.requirements, configured)
         paths = scenario.checkout.search_paths(scenario.scratch, installed, configured)
         steps = _Steps(trial, scenario, scenario.variables | paths, record)
         steps.check()
-        is_new = not ClusterStore(common.workspace, common.cluster).state_file.exists()
-        cluster, for_ansible = stages.create_cluster(trial), isinstance(trial.runner, AnsibleRunner)
-        scenario.inventory.connect(cluster, is_new=is_new, for_ansible=for_ansible)
+        is_new = not trial.commands.store.state_file.exists()
+        cluster = trial.commands.create_cluster(trial.up_options)
+        scenario.inventory.connect(cluster, is_new=is_new, for_ansible=trial.uses_ansible)
         try:
             for step in scenario.steps:
                 steps.run(step)
@@ -78,7 +75,7 @@ class _Steps:
     def check(self) -> None:
         playing = [step for step in self.scenario.steps if step.name != "testinfra"]
         playbooks = [file for step in playing for file in step.files]
-        self.scenario.inventory.check(playbooks, self.trial.common.passwords.vault)
+        self.scenario.inventory.check(playbooks, self.trial.vault)
         # Later playbooks may use files that earlier ones create.
         for step in [step for step in playing if step.name == "converge"][:1]:
             stages.check_syntax(self._trial_of(step), self._arguments(step))
@@ -121,7 +118,7 @@ class _Steps:
 
     def _run_testinfra(self, trial: stages.Trial, tests: Sequence[Path], report: Path) -> None:
         """Run pytest with testinfra's own connection, because the tests use its Ansible classes."""
-        stages.announce(f"Running {trial.title}")
+        trial.commands.announce(f"Running {trial.title}")
         command = [
             *(sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "--tb=short"),
             *("--connection=ansible", f"--ansible-inventory={self.scenario.inventory.file}"),

@@ -1,6 +1,6 @@
 """Run a Molecule scenario on provision's nodes, without Molecule.
 
-``config`` reads molecule.yml, and ``platforms``, ``scenario`` and ``options`` say what it means.
+``config`` reads molecule.yml, and ``platforms`` and ``scenario`` say what it means.
 ``inventory`` gives nodes the platforms' names, and ``sequence`` runs the steps on them.
 
 https://docs.ansible.com/projects/molecule/configuration/

@@ -13,15 +13,16 @@ from provision import grouping
 from provision.cli import play
 from provision.cli.context import Settings
 from provision.cli.testing import inputs
-from provision.cli.testing.checkout import is_role
-from provision.cli.testing.molecule import config
-from provision.cli.testing.molecule.scenario import Scenario, Step
-from provision.cli.testing.runners import environment
 from provision.cluster.cluster import Cluster
 from provision.errors import UsageError
 from provision.machines.releases import RELEASES
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
+from provision.testing.checkout import is_role
+from provision.testing.discovery import find_tests
+from provision.testing.molecule import config
+from provision.testing.molecule.scenario import Scenario, Step
+from provision.testing.tools import environment
 
 
 def find_scenario(
@@ -101,7 +102,7 @@ def select_tests(scenario: Scenario, tests: Sequence[str], *, no_tests: bool) ->
     if tests or no_tests:
         scenario.steps = [s for s in scenario.steps if s.name not in ("verify", "testinfra")]
     if tests:
-        files = [Path(test).absolute() for test in inputs.find_tests(None, tests)]
+        files = [Path(test).absolute() for test in find_tests(None, tests)]
         has_cleanup = any(step.name == "cleanup" for step in scenario.steps[-1:])
         scenario.steps.insert(len(scenario.steps) - has_cleanup, Step("testinfra", files))
 

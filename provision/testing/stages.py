@@ -15,27 +15,17 @@ from itertools import chain
 from pathlib import Path
 from typing import Any
 
-import click
-
 from provision import grouping, report
-from provision.cli import up, verify
-from provision.cli.ansible_cfg import ansible_settings, read_settings
-from provision.cli.console import open_output
-from provision.cli.context import Settings
-from provision.cli.output import heading
-from provision.cli.testing.checkout import Checkout, requirement_files
-from provision.cli.testing.inputs import write_playbook
-from provision.cli.testing.runners import AnsibleRunner, Runner, RunnerIn, invoke
-from provision.cli.variables import cluster_extra_vars
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.bootstrap import bootstrap
 from provision.cluster.connections import login_choice
 from provision.errors import DataError, Location, ProvisionError
+from provision.inventory.vault import Vault
 from provision.report.ci_reports import junit_xml
 from provision.report.files import prepare, write_file
 from provision.report.record import CheckRecord, CommandRecord, Recorder, TaskRecord
 from provision.runner.events import Status
-from provision.terminal import clean
+from provision.testing.checkout import Checkout, requirement_files
+from provision.testing.tools import Commands, Runner, show
 
 CODE_QUALITY = "code-quality.json"
 _REPORTS = ("play.xml", "idempotence.xml", "verify.xml", CODE_QUALITY, "test.html")
@@ -57,7 +47,7 @@ class Trial:
     """One run of `provision test`.
 
     Parameters:
-        common: selects the cluster and its declaration.
+        uses_ansible: whether the runner is ansible-playbook.
         title: names the playbooks or the role. It is empty if there are none.
         arguments: the arguments of `provision play`. The first one may be a role's folder.
         has_inventory: whether the arguments name an inventory, which replaces the cluster's.
@@ -70,8 +60,10 @@ class Trial:
         runs_notest: whether tasks tagged ``notest`` or ``molecule-notest`` run.
     """
 
-    common: Settings
+    commands: Commands
     runner: Runner
+    uses_ansible: bool
+    vault: Vault | None
     title: str
     arguments: Sequence[str]
     has_inventory: bool
@@ -102,9 +94,7 @@ def own_folder(reports: Path, cluster: str) -> Iterator[Path]:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             reports /= cluster
-            click.echo(
-                clean(f"note: another test is running, so reports go to {reports}"), err=True
-            )
+            show(f"note: another test is running, so reports go to {reports}")
         except OSError:  # NFS cannot lock a folder.
             pass
         yield reports
@@ -120,14 +110,14 @@ def run(trial: Trial) -> None:
         tempfile.TemporaryDirectory(prefix="provision-test-") as folder,
         reporting(trial) as record,
     ):
-        _use_checkout(trial.playbooks, Path(folder))
-        arguments = _with_role(trial.arguments, Path(folder))
+        _use_checkout(trial, Path(folder))
+        arguments = _with_role(trial, Path(folder))
         groups = Path(folder, "groups.yml")
         if arguments and not trial.has_inventory:
             _write_groups(groups, trial.groups, ())
             check_syntax(trial, ["-i", str(groups), *arguments])
 
-        cluster = create_cluster(trial)
+        cluster = trial.commands.create_cluster(trial.up_options)
         os.environ["ANSIBLE_INVENTORY"] = str(cluster.store.inventory)
         sources = [] if trial.has_inventory else ["-i", str(cluster.store.inventory)]
         if trial.groups:
@@ -156,10 +146,10 @@ def reporting(trial: Trial) -> Iterator[CommandRecord]:
         if _SCENARIO_REPORT.fullmatch(file.stem):
             file.unlink()
     # Programs that the playbook or the tests start must not reach the user's selected cluster.
-    os.environ["PROVISION_CLUSTER"] = trial.common.cluster
+    os.environ["PROVISION_CLUSTER"] = trial.commands.store.name
     title = f"provision test {trial.title}".strip()
     with report.html(trial.reports / "test.html", title) as record:
-        trial.common.record, record.cluster = record, trial.common.cluster
+        trial.commands.record_in(record)
         try:
             yield record
             record.exit_code = 0
@@ -176,10 +166,10 @@ def reporting(trial: Trial) -> Iterator[CommandRecord]:
             record.ended = time.time()
 
 
-def _use_checkout(playbooks: Sequence[Path], folder: Path) -> None:
-    checkout = Checkout.around(playbooks[0]) if playbooks else Checkout()
+def _use_checkout(trial: Trial, folder: Path) -> None:
+    checkout = Checkout.around(trial.playbooks[0]) if trial.playbooks else Checkout()
     if checkout.folders:
-        configured = ansible_settings()
+        configured = trial.commands.ansible_config()
         installed = checkout.install(requirement_files(checkout.folders), configured)
         os.environ.update(checkout.search_paths(folder, installed, configured))
 
@@ -198,11 +188,12 @@ def check_syntax(trial: Trial, arguments: Sequence[str]) -> None:
     require_success(_EXIT_INVALID if code == 1 else code, f"{trial.title} is not valid")
 
 
-def _with_role(arguments: Sequence[str], folder: Path) -> Sequence[str]:
+def _with_role(trial: Trial, folder: Path) -> Sequence[str]:
     """Return the arguments with a playbook in place of a role's folder."""
+    arguments = trial.arguments
     if not arguments or not (role := Path(arguments[0])).is_dir():
         return arguments
-    folders = (role.resolve().parent, *read_settings(os.environ, warn=False).roles_path)
+    folders = (role.resolve().parent, *trial.commands.ansible_config().roles_path)
     os.environ["ANSIBLE_ROLES_PATH"] = os.pathsep.join(map(str, folders))
     return [str(write_playbook(role, folder)), *arguments[1:]]
 
@@ -212,25 +203,13 @@ def _write_groups(file: Path, groups: Sequence[str], nodes: Sequence[str]) -> No
     file.write_text(json.dumps(inventory), encoding="utf-8")
 
 
-def create_cluster(trial: Trial) -> Cluster:
-    common = trial.common
-    with click.Context(up.command, obj=common) as ctx:
-        cluster = up.bring_up(ctx, trial.up_options).cluster
-        if not trial.is_plain:
-            with open_output(ctx) as output:
-                bootstrap(
-                    common.workspace,
-                    common.cluster,
-                    output=output,
-                    project=common.project,
-                    variables=cluster_extra_vars(trial.up_options["extra_vars"]),
-                )
-    return cluster
-
-
-def announce(text: str) -> None:
-    click.echo()
-    heading(clean(text))
+def write_playbook(role: Path, folder: Path) -> Path:
+    """Write a playbook that applies a role to all nodes. It needs the role in the roles path."""
+    name = role.resolve().name
+    only_play = {"name": name, "hosts": "all", "become": True, "roles": [{"role": name}]}
+    playbook = folder / "role.yml"
+    playbook.write_text(json.dumps([only_play], ensure_ascii=False), encoding="utf-8")
+    return playbook
 
 
 def _skipping(trial: Trial, *tags: str) -> list[str]:
@@ -256,11 +235,6 @@ def _mentions_skipped_tags(trial: Trial, record: CommandRecord) -> bool:
     return False
 
 
-def _uses_ansible(trial: Trial) -> bool:
-    runner = trial.runner
-    return isinstance(runner.runner if isinstance(runner, RunnerIn) else runner, AnsibleRunner)
-
-
 def play(
     trial: Trial,
     arguments: Sequence[str],
@@ -269,12 +243,12 @@ def play(
     junit: str = "play.xml",
 ) -> None:
     """Run a playbook. It must have a task for one of the ``nodes``, unless they are None."""
-    announce(f"Running {trial.title}")
+    trial.commands.announce(f"Running {trial.title}")
     try:
         code = trial.runner.play([*_skipping(trial), *arguments], recorder)
     finally:
         write_file(trial.reports / junit, junit_xml(recorder))
-    if code and _uses_ansible(trial):
+    if code and trial.uses_ansible:
         _annotate(trial, recorder)
     elif nodes is None and code == _EXIT_NO_HOSTS:
         return
@@ -282,7 +256,7 @@ def play(
     tasks = [t for t in _tasks(recorder) if any(o.host in (nodes or ()) for o in t.outcomes)]
     work = [t for t in tasks if t.module not in _NO_WORK and not t.path.endswith("Gathering Facts")]
     if work and all(o.status is Status.SKIPPED for task in work for o in task.outcomes):
-        click.echo(clean(f"warning: {trial.title} has skipped every task"), err=True)
+        show(f"warning: {trial.title} has skipped every task")
     # ansible-playbook counts a run that has tested nothing as a success.
     if trial.needs_nodes and nodes and not work:
         raise _failure(
@@ -298,7 +272,7 @@ def play_again(
     trial: Trial, arguments: Sequence[str], recorder: Recorder, junit: str = "idempotence.xml"
 ) -> list[str]:
     """Run the playbook for the second time, and return a line per task that changed something."""
-    announce(f"Running {trial.title} again, which must change nothing")
+    trial.commands.announce(f"Running {trial.title} again, which must change nothing")
     code = trial.runner.play(
         [*_skipping(trial, "molecule-idempotence-notest"), *arguments], recorder
     )
@@ -311,7 +285,7 @@ def play_again(
                 for outcome in task.outcomes
             ]
     write_file(trial.reports / junit, junit_xml(recorder))
-    if not code or _uses_ansible(trial):
+    if not code or trial.uses_ansible:
         _annotate(trial, recorder)
     require_success(code, f"{trial.title} failed in the second run", recorder)
     return _failed_tasks(recorder)
@@ -355,12 +329,14 @@ def _verify(trial: Trial, record: CommandRecord) -> list[CheckRecord]:
     """Run the cluster's checks and the user's tests, and return those that failed."""
     if trial.is_plain and not trial.tests:
         return []
-    announce(f"Running {', '.join(map(str, trial.tests)) or 'the checks of the cluster'}")
+    trial.commands.announce(
+        f"Running {', '.join(map(str, trial.tests)) or 'the checks of the cluster'}"
+    )
     options = [f"--junit={trial.reports / 'verify.xml'}"]
     options += [f"--group={group}" for group in trial.groups]
     if trial.is_plain:
         options.append("--no-builtin")
-    code = invoke(trial.common, verify.command, [*options, "--", *map(str, trial.tests)])
+    code = trial.commands.verify([*options, "--", *map(str, trial.tests)])
     failed = [check for check in record.checks if check.outcome == "failed"]
     if not failed:
         require_success(code, "the tests could not run")

@@ -11,13 +11,13 @@ from typing import Any
 
 import yaml
 
-from provision.cli.testing.molecule.config import Config, merged
-from provision.cli.testing.molecule.platforms import Platform
 from provision.cluster.cluster import Cluster, call_module
 from provision.errors import MachineError
 from provision.inventory import load_inventory
 from provision.inventory.vault import Vault
 from provision.located import LocatedStr, VaultText
+from provision.testing.molecule.config import Config, merged
+from provision.testing.molecule.platforms import Platform
 from provision.transport.pool import SessionPool
 
 _NOWHERE = {

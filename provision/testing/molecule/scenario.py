@@ -13,10 +13,10 @@ from typing import Any
 
 import yaml
 
-from provision.cli.testing.checkout import Checkout, requirement_files, yaml_files
-from provision.cli.testing.molecule import config, platforms
-from provision.cli.testing.molecule.inventory import ScenarioInventory
 from provision.errors import did_you_mean
+from provision.testing.checkout import Checkout, requirement_files, yaml_files
+from provision.testing.molecule import config, platforms
+from provision.testing.molecule.inventory import ScenarioInventory
 
 _SEQUENCE = ("prepare", "converge", "idempotence", "side_effect", "verify", "cleanup")
 _AUTOMATIC = ("dependency", "syntax", "create", "destroy")

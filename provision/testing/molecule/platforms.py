@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from provision.cli.testing.molecule.config import Config
 from provision.machines.releases import DEFAULT_RELEASE, RELEASES, has_ended
+from provision.testing.molecule.config import Config
 
 _DEBIAN = re.compile("|".join(["debian", "jessie", "stretch", "buster", *RELEASES]))
 _OTHER_SYSTEM = re.compile(

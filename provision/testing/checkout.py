@@ -14,17 +14,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import click
-
 from provision import processes
-from provision.cli.ansible_cfg import AnsibleSettings
 from provision.extras import install_command
 from provision.installed_ansible import installed_ansible
 from provision.located import load_yaml
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.playbook.collections import DEFAULT_PATH
-from provision.terminal import clean
+from provision.testing.tools import AnsibleConfig, show
 
 _REQUIREMENTS = (
     "requirements", "meta/requirements", "roles/requirements", "collections/requirements",
@@ -60,7 +57,7 @@ class Checkout:
     def folders(self) -> list[Path]:
         return [folder for folder in (self.role, self.collection) if folder]
 
-    def install(self, files: Sequence[Path], configured: AnsibleSettings) -> list[Path]:
+    def install(self, files: Sequence[Path], configured: AnsibleConfig) -> list[Path]:
         """Install what these files and galaxy.yml require, and return the folders in the cache."""
         wanted = [(file, load_yaml(file)) for file in dict.fromkeys(files)]
         if self.collection:
@@ -76,7 +73,7 @@ class Checkout:
         ]
 
     def search_paths(
-        self, scratch: Path, installed: Sequence[Path], configured: AnsibleSettings
+        self, scratch: Path, installed: Sequence[Path], configured: AnsibleConfig
     ) -> dict[str, str]:
         """Return Ansible's variables with which the checkout comes before any installed copy.
 
@@ -165,7 +162,7 @@ def _local_changes(requirements: str, root: Path) -> Iterator[float]:
                 yield max(entry.lstat().st_mtime for entry in (path, *path.rglob("*")))
 
 
-def _install(file: Path, content: Any, root: Path, configured: AnsibleSettings) -> Path:
+def _install(file: Path, content: Any, root: Path, configured: AnsibleConfig) -> Path:
     """Install requirements once. A failure is a warning, since the test may not need them."""
     text = json.dumps(content, default=str)
     changes = [*_local_changes(text, root)]
@@ -182,7 +179,7 @@ def _install(file: Path, content: Any, root: Path, configured: AnsibleSettings) 
             file.write_text(text, encoding="utf-8")
         problem = f"ansible-galaxy is missing: {install_command('ansible')}"
         if program := ansible_program("ansible-galaxy"):
-            click.echo(clean(f"note: installing the requirements in {shown} to {folder}"), err=True)
+            show(f"note: installing the requirements in {shown} to {folder}")
             collections = [folder, *configured.get("collections_path", DEFAULT_PATH)]
             result = processes.run(
                 [program, "install", "-r", str(file)],
@@ -200,5 +197,5 @@ def _install(file: Path, content: Any, root: Path, configured: AnsibleSettings) 
             problem = " ".join((errors or lines)[-_SHOWN_LINES:])
     problem = re.sub(r"://[^/\s]*@", "://********@", problem)
     warning = f"cannot install the requirements in {shown}, so the test uses what is installed"
-    click.echo(clean(f"warning: {warning}: {problem}"), err=True)
+    show(f"warning: {warning}: {problem}")
     return folder

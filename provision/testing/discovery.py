@@ -1,0 +1,86 @@
+"""Find the tests of a role or a project."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from provision import grouping, processes
+from provision.errors import UsageError
+
+_OF_MODULES = ("unit", "units", "integration", "sanity")
+"""The folders in tests/ in which roles test their own modules."""
+_COLLECTION_TIMEOUT = 120.0
+
+
+def find_tests(
+    subject: Path | None, given: Sequence[str], note: Callable[[str], object] = str
+) -> Sequence[Path | str]:
+    """Return the given tests, or else those in tests/ of the role or the project.
+
+    Parameters:
+        note: is told about the project's tests that are not meant for nodes.
+
+    Raises:
+        UsageError: a given path contains no tests.
+    """
+    for path in given:
+        if not (Path(path.partition("::")[0]).is_file() or _test_files(Path(path))):
+            raise UsageError(
+                f"there are no tests in {path}",
+                hint="name a Python file, or a folder with files such as test_web.py",
+            )
+    if given:
+        return given
+    if subject is not None and subject.is_dir():
+        folder = subject / "tests"
+        files = _test_files(folder)
+        of_modules = [file for file in files if file.relative_to(folder).parts[0] in _OF_MODULES]
+        selected = sorted({*files} - {*of_modules} | {*_for_nodes(of_modules, folder, note)})
+        return [folder] if files and selected == files else selected
+    for folder in dict.fromkeys([(subject or Path()).parent / "tests", Path("tests")]):
+        files = _test_files(folder)
+        selected = _for_nodes(files, folder, note)
+        if others := [str(file) for file in files if file not in selected]:
+            note(
+                f"skipping tests that use no node: {grouping.names(others)}; "
+                f"`--tests {folder}` runs them too"
+            )
+        if selected:
+            return selected if others else [folder]
+    return []
+
+
+def _for_nodes(files: list[Path], folder: Path, note: Callable[[str], object]) -> list[Path]:
+    """Return the files that are meant for nodes, or all if pytest gives no answer."""
+    if not files:
+        return []
+    root = folder.resolve()
+    with tempfile.TemporaryDirectory(prefix="provision-test-") as scratch:
+        answer = Path(scratch, "answer.json")
+        paths = [root, answer, *(root / file.relative_to(folder) for file in files)]
+        # Code that runs on import must not reach the user's selected cluster.
+        no_cluster = {"PROVISION_CLUSTER": "not-yet-created", "ANSIBLE_INVENTORY": os.devnull}
+        with suppress(subprocess.TimeoutExpired):
+            processes.run(
+                [sys.executable, "-P", "-m", "provision.testing.node_tests", *map(str, paths)],
+                env=os.environ | no_cluster,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                timeout=_COLLECTION_TIMEOUT,
+            )
+        if answer.exists():
+            return list(itertools.compress(files, json.loads(answer.read_bytes())))
+    note(f"all tests in {folder} run, because pytest cannot list them; select some with --tests")
+    return files
+
+
+def _test_files(folder: Path) -> list[Path]:
+    return sorted({*folder.rglob("test_*.py"), *folder.rglob("*_test.py")})
