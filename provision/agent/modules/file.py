@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import time
-from typing import Any, Dict, Iterator, List, Optional
+from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 from provision.agent import file_info, files, permissions, safe_path
 from provision.agent.spec import Param, Spec
@@ -265,8 +265,19 @@ def _set_times(task: ModuleTask, path: str, change: _Change, default: str = "pre
         change.before.update(atime=info.st_atime_ns / 1e9, mtime=info.st_mtime_ns / 1e9)
         change.after.update(atime=times[0] / 1e9, mtime=times[1] / 1e9)
         if not task.check:
-            with safe_path.pinned(path) as pinned:
+            _write_times(task, path, None if atime == mtime == -1 else times)
+
+
+def _write_times(task: ModuleTask, path: str, times: Optional[Tuple[int, int]]) -> None:
+    """Set both times. None means now, which also works for append-only and other users' files."""
+    try:
+        with safe_path.pinned(path) as pinned:
+            if times is None:
+                os.utime(pinned)
+            else:
                 os.utime(pinned, ns=times)
+    except OSError as error:
+        raise task.fail(f"cannot set the times of {path}: {error.strerror}", path=path) from None
 
 
 def _parse_time(task: ModuleTask, text: str, layout: str) -> Optional[int]:
