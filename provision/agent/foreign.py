@@ -16,8 +16,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from contextlib import suppress
-from typing import Any, Dict, List, Optional, Set, Tuple
+from contextlib import contextmanager, suppress
+from typing import Any, Dict, Iterator, List, Optional, Set, Tuple
 
 from provision.agent import loader, other_agents, process
 from provision.agent.spec import Param, Spec
@@ -39,6 +39,7 @@ SPEC = Spec(
         Param("checksum", "Their checksum, once unpacked."),
         Param("library", "The hash of the files that it shares with other modules."),
         Param("params", "Its parameters.", type="dict", secret=True),
+        Param("remote_tmp", "The folder for its temporary files.", type="path"),
         Param("interpreter", "Words before the program's name.", type="list", elements="str"),
         Param("arguments", "The content of the program's argument file.", secret=True),
     ),
@@ -56,7 +57,33 @@ _servers: Dict[int, Dict[str, subprocess.Popen[bytes]]] = {}
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
-    private_folder = tempfile.mkdtemp(prefix="provision-")
+    with _private_folder(task.args.get("remote_tmp")) as private_folder:
+        return _run(task, private_folder)
+
+
+@contextmanager
+def _private_folder(parent: Optional[str]) -> Iterator[str]:
+    """Yield a new folder in ``parent``, or in the system's if this user cannot write there."""
+    folder, missing = "", []
+    if parent:
+        path = parent = os.path.abspath(parent)
+        while not os.path.lexists(path):
+            missing.append(path)
+            path = os.path.dirname(path)
+        with suppress(OSError):
+            os.makedirs(parent, 0o700, exist_ok=True)
+            folder = tempfile.mkdtemp(prefix="provision-", dir=parent)
+    folder = folder or tempfile.mkdtemp(prefix="provision-")
+    try:
+        yield folder
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+        for path in missing:  # If root's folder stayed, other users could not use it.
+            with suppress(OSError):
+                os.rmdir(path)
+
+
+def _run(task: ModuleTask, private_folder: str) -> Dict[str, Any]:
     temporary, command = None, [sys.executable]
     try:
         if task.args["name"] is None:
@@ -72,9 +99,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             "cannot run {}: {}".format(command[0], error.strerror or error), rc=2
         ) from None
     finally:
-        for path in (private_folder, temporary):
-            if path:
-                shutil.rmtree(path, ignore_errors=True)
+        if temporary:
+            shutil.rmtree(temporary, ignore_errors=True)
     return {"changed": False, "rc": rc, "module_stdout": stdout, "module_stderr": stderr}
 
 

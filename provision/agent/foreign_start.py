@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import atexit
 import gc
+import glob
 import importlib
 import io
 import json
@@ -22,7 +23,7 @@ import sys
 import tempfile
 import traceback
 from contextlib import suppress
-from typing import IO, Any, Dict, List, NoReturn
+from typing import IO, Any, Dict, Iterator, List, NoReturn
 
 _BASIC = "ansible.module_utils.basic"
 _SYSTEM_FILES = ("/etc/ld.so.cache", "/etc/localtime", "/etc/nsswitch.conf", "/usr/lib/locale")
@@ -66,13 +67,24 @@ def main() -> None:
 
 def _installation() -> Dict[str, int]:
     """Return the times of change of what decides the result of an import."""
-    folders = [*sys.path[1:], *getattr(site, "getsitepackages", list)(), site.USER_SITE or ""]
+    sites = [*getattr(site, "getsitepackages", list)(), site.USER_SITE or ""]
     times = {}
-    for path in (sys.executable, *folders, *_SYSTEM_FILES):
-        with suppress(OSError):
+    for path in (sys.executable, *sys.path[1:], *sites, *_startup_paths(sites), *_SYSTEM_FILES):
+        with suppress(OSError, ValueError):
             info = os.stat(path)
             times[path] = info.st_ctime_ns + info.st_ino
     return times
+
+
+def _startup_paths(sites: List[str]) -> Iterator[str]:
+    """Yield the files that extend ``sys.path`` at startup, and the folders that they name."""
+    for name in ("sitecustomize", "usercustomize"):
+        yield getattr(sys.modules.get(name), "__file__", None) or ""
+    for folder in sites:
+        for path in glob.glob(os.path.join(glob.escape(folder), "*.pth")):
+            yield path
+            with suppress(OSError), open(path, "rb") as file:
+                yield from (os.path.join(folder, os.fsdecode(line.rstrip())) for line in file)
 
 
 def _preload(names: List[str]) -> None:

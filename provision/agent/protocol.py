@@ -34,7 +34,7 @@ import struct
 from typing import Any, BinaryIO, Callable, Dict, Tuple
 
 HEADER = struct.Struct("!II")
-MAX_MESSAGE = 64 * 1024 * 1024
+MAX_MESSAGE = 256 * 1024 * 1024
 MAX_BLOB = 2**32 - 1
 MAX_REPLY_BLOB = 512 * 1024 * 1024
 """The controller holds the content of one reply per host in memory."""
@@ -64,7 +64,9 @@ def head(message: Dict[str, Any], size: int) -> bytes:
     """Return a frame without its blob of ``size`` bytes. Raises ``FrameError``."""
     # ASCII, because undecodable bytes of a program's output are lone surrogates here.
     body = json.dumps(message, separators=(",", ":"), default=date_as_text).encode("ascii")
-    if len(body) > MAX_MESSAGE or size > MAX_BLOB:
+    if len(body) > MAX_MESSAGE:
+        raise FrameError(f"a message of {len(body)} bytes is too large; the limit is 256 MiB")
+    if size > MAX_BLOB:
         raise FrameError(f"a frame of {len(body)} + {size} bytes is too large")
     return HEADER.pack(len(body), size) + body
 

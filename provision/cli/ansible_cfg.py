@@ -67,6 +67,7 @@ _CONNECTION_VARIABLES = {
     "ssh_extra_args": "ansible_ssh_extra_args",
 }
 """Maps settings to the equivalent inventory variables."""
+_REMOTE_TMP = Setting("defaults", "remote_tmp", "ANSIBLE_REMOTE_TMP", "text", "for foreign modules")
 _ROLES_PATH = ("~/.ansible/roles", "/usr/share/ansible/roles", "/etc/ansible/roles")
 
 
@@ -194,7 +195,7 @@ def read_settings(
     settings = AnsibleSettings(_find_file(environment, trust_folder))
     settings.as_ansible = _flag(environment.get(AS_ANSIBLE) or "no", f"${AS_ANSIBLE}")
     file_values = _read_file(settings.file) if settings.file else {}
-    for setting in SETTINGS:
+    for setting in (*SETTINGS, _REMOTE_TMP):
         text = environment.get(setting.variable)
         folder, source = Path.cwd(), f"${setting.variable}"
         if text is None and settings.file:

@@ -75,6 +75,13 @@ class TaskContext:
     def run(self) -> RunState:
         return self.play.run
 
+    @property
+    def remote_tmp(self) -> str | None:
+        """The folder for temporary files of Ansible's modules, if the user has chosen one."""
+        scope = self.play.scope(self.delegate, self.task, self.extras) if self.delegate else self.scope
+        folder = scope.get("ansible_remote_tmp")
+        return folder if isinstance(folder, str) else self.run.options.remote_tmp
+
     # Not functools.cached_property: before Python 3.12 it holds one lock for all instances, and
     # hosts would connect one after another.
 

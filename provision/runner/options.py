@@ -61,6 +61,7 @@ class RunOptions:
             ``{host}``, ``{uid}`` and codes such as ``%Y`` for the template's modification time.
         strict: Treat an unknown tag or a missing file of ``vars_files`` as an error.
         as_ansible: Fail and report changes where Ansible does, without provision's tolerances.
+        remote_tmp: The default of ``ansible_remote_tmp``.
     """
 
     check: bool = False
@@ -108,6 +109,7 @@ class RunOptions:
     ansible_managed: str = "Ansible managed"
     strict: bool = False
     as_ansible: bool = False
+    remote_tmp: str | None = None
 
     def __post_init__(self) -> None:
         if self.forks < 1:

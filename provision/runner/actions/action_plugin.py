@@ -162,7 +162,8 @@ def _connection(context: TaskContext, play_context: Any) -> Any:
     base: Any = import_module("ansible.plugins.connection").ConnectionBase
     connection_class: Any = type("Connection", (_Connection, base), {"_load_name": "provision"})
     connection = connection_class(play_context)
-    connection._shell.set_options()
+    folder = context.remote_tmp
+    connection._shell.set_options(direct={"remote_tmp": str(folder)} if folder else None)
     # Hide the output of commands. Plugins decide which commands check mode skips.
     connection.context = replace(context, check=False, on_output=None)
     connection.options = {

@@ -32,6 +32,7 @@ def run(context: TaskContext) -> Result:
             {
                 "interpreter": _interpreter(program, context),
                 "arguments": program.arguments(params),
+                "remote_tmp": context.remote_tmp,
             },
             program.with_params(params),
         )
@@ -42,6 +43,7 @@ def run(context: TaskContext) -> Result:
             "bundle": program.payload.name,
             "library": program.library,
             "checksum": program.payload.checksum,
+            "remote_tmp": context.remote_tmp,
         }
         # A background job cannot ask for the content later.
         content = program.payload.zipped() if context.job_directory else b""
