@@ -20,6 +20,7 @@ ENVIRONMENT = {
     "LANGUAGE": "C",
 }
 
+_PYTHON_APT = "/usr/lib/python3/dist-packages/apt"
 LISTS = "/var/lib/apt/lists"
 _UPDATE_STAMP_FILE = "/var/lib/apt/periodic/update-success-stamp"
 LOCKS = (
@@ -187,6 +188,8 @@ def has_lists() -> bool:
 
 def need_lists(task: ModuleTask) -> None:
     """Fetch the package lists if there are none. Errors are left to the next apt command."""
+    if task.as_ansible and os.path.isdir(_PYTHON_APT):
+        return  # Ansible fetches them unasked only to install that library.
     if not task.check and not has_lists():
         with suppress(ModuleFailed):
             update(task, retries=2, max_delay=2, lock_timeout=task.args["lock_timeout"])

@@ -81,7 +81,7 @@ def load(task: ModuleTask, create: bool) -> Optional[str]:
     if os.path.isdir(path):
         raise task.fail(f"Path {path} is a directory !", rc=256)
     if not os.path.exists(path):
-        if not create and not task.check:
+        if not create and not task.accepts_missing:
             raise task.fail(f"Path {path} does not exist !", rc=257)
         return None
     return to_text(files.read_bytes(path))

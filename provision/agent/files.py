@@ -302,7 +302,7 @@ def existing_parent(task: ModuleTask, path: str) -> bool:
     folder = os.path.dirname(path) or "."
     if os.path.isdir(folder):
         return True
-    if not task.check:
+    if not task.check or task.nothing_pending:
         raise task.fail(
             f"the directory {folder} of {path} does not exist; create it first with the file "
             "module, state=directory"

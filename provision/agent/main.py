@@ -360,6 +360,8 @@ def _run_module(
         blob=blob,
         env=message.get("env"),
         emit=emit,
+        as_ansible="as_ansible" in message,
+        nothing_pending="nothing_pending" in message,
     )
     with collect_warnings() as warnings:
         if protocol.OPEN_FILES in task.env:
@@ -372,6 +374,8 @@ def _run_module(
     if check and "mode" in task.args and (task.args.get("owner") or task.args.get("group")):
         from provision.agent import permissions  # already imported by such modules
 
+        if task.nothing_pending and task.args.get("state") not in ("absent", "link"):
+            permissions.ids(task.args)
         warnings += permissions.missing_accounts(task.args)
     if warnings:
         result = dict(result, warnings=[*result.get("warnings", ()), *warnings])

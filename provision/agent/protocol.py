@@ -9,6 +9,7 @@ Controller to agent:
      "stream": true to get output while the module runs,
      "chain": 3, if it was sent before the results of earlier requests were known,
      "become": {"profiles": false}, if the controller replaces an outdated agent,
+     "as_ansible": true, "nothing_pending": true, see ``ModuleTask``,
      "others": true, if other users have agents on the node,
      "last": true to end the agent after the answer}
     {"last": true}                                      ends the agent after earlier requests

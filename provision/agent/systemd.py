@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import Any, Dict, List, Optional
 
-from provision.agent.task import Completed, ModuleTask, warn
+from provision.agent.task import Completed, ModuleTask
 
 _SUFFIXES = (
     ".service",
@@ -126,14 +126,16 @@ def converge(
                 "loop over the units' names instead",
                 name=name,
             )
-        warn(f"'{name}' is a pattern, which Ansible refuses; loop over the units' names instead")
+        task.tolerate(
+            f"'{name}' is a pattern, which Ansible refuses; loop over the units' names instead"
+        )
     manager = Systemd(task, scope)
     unit = full_name(name)
     status = manager.show(unit)
     result: Dict[str, Any] = {"changed": False, "name": name, "status": status}
     exists = status.get("LoadState") not in (None, "not-found")
     if not exists and (state or enabled is not None or masked is False):
-        if not task.check:
+        if not task.accepts_missing:
             raise task.fail(
                 f"Could not find the requested service {name}: there is no unit {unit}",
                 name=name,

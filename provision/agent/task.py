@@ -80,6 +80,8 @@ class ModuleTask:
         blob: bytes that were sent with the request (file content), or a stream of them.
         env: environment variables for programs, in addition to the agent's own.
         emit: receives text for live output.
+        as_ansible: fail or change where Ansible's module does, without tolerances.
+        nothing_pending: check mode has left nothing undone, so a real run finds the same state.
 
     A module's ``run(task)`` returns a dict with at least ``changed``. It can set
     ``task.reply_blob`` to send bytes back.
@@ -93,7 +95,12 @@ class ModuleTask:
         blob: Union[bytes, IncomingContent] = b"",
         env: Optional[Mapping[str, str]] = None,
         emit: Optional[Callable[[str], None]] = None,
+        *,
+        as_ansible: bool = False,
+        nothing_pending: bool = False,
     ) -> None:
+        self.as_ansible = as_ansible
+        self.nothing_pending = nothing_pending
         self.args = args
         self.check = check
         self.diff = diff
@@ -104,6 +111,17 @@ class ModuleTask:
             args["unsafe_writes"] = text.lower() in TRUE_WORDS
         self.emit = emit or (lambda text: None)
         self.reply_blob = b""
+
+    @property
+    def accepts_missing(self) -> bool:
+        """Whether check mode assumes that an earlier task would create what this one needs."""
+        return self.check and not (self.as_ansible or self.nothing_pending)
+
+    def tolerate(self, message: str) -> None:
+        """Warn about input that Ansible refuses. With ``as_ansible``, raise ModuleFailed."""
+        if self.as_ansible:
+            raise self.fail(message)
+        warn(message)
 
     @property
     def blob(self) -> bytes:

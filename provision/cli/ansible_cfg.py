@@ -68,6 +68,9 @@ _CONNECTION_VARIABLES = {
 }
 """Maps settings to the equivalent inventory variables."""
 _REMOTE_TMP = Setting("defaults", "remote_tmp", "ANSIBLE_REMOTE_TMP", "text", "for foreign modules")
+_INJECT_FACTS = Setting(
+    "defaults", "inject_facts_as_vars", "ANSIBLE_INJECT_FACT_VARS", "flag", f"with {AS_ANSIBLE}"
+)
 _ROLES_PATH = ("~/.ansible/roles", "/usr/share/ansible/roles", "/etc/ansible/roles")
 
 
@@ -195,11 +198,13 @@ def read_settings(
     settings = AnsibleSettings(_find_file(environment, trust_folder))
     settings.as_ansible = _flag(environment.get(AS_ANSIBLE) or "no", f"${AS_ANSIBLE}")
     file_values = _read_file(settings.file) if settings.file else {}
-    for setting in (*SETTINGS, _REMOTE_TMP):
+    used = (*SETTINGS, _REMOTE_TMP, *([_INJECT_FACTS] if settings.as_ansible else []))
+    for setting in used:
+        file_text = file_values.pop((setting.section, setting.key), None)
         text = environment.get(setting.variable)
         folder, source = Path.cwd(), f"${setting.variable}"
         if text is None and settings.file:
-            text = file_values.get((setting.section, setting.key))
+            text = file_text
             folder, source = settings.file.parent, f"{settings.file}: {setting.key}"
         if text:
             settings.values[setting.field] = _parse(setting, text, folder, source)
@@ -210,7 +215,7 @@ def read_settings(
     ]
     settings.unused += [
         f"${name}"
-        for name in sorted(UNUSED_VARIABLES & environment.keys())
+        for name in sorted(UNUSED_VARIABLES & (environment.keys() - {s.variable for s in used}))
         if not has_fixed_value(name.removeprefix("ANSIBLE_").lower(), environment[name])
     ]
     if settings.unused and warn:

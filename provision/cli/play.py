@@ -360,6 +360,7 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
         verbosity=values["verbosity"],
         strict=values["strict"],
         as_ansible=configured.as_ansible,
+        inject_facts=configured.get("inject_fact_vars", True),
         remote_tmp=configured.get("remote_tmp"),
     )
 

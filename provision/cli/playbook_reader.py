@@ -178,6 +178,7 @@ def configured_catalog(configured: AnsibleSettings) -> Catalog:
         configured.plugins("action_plugins", "action"),
     )
     modules.rejected = _rejected_modules(configured)
+    modules.as_ansible = configured.as_ansible
     return modules
 
 

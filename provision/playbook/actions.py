@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from provision.agent.spec import Spec
 from provision.errors import Location, PlaybookError, nearest
+from provision.installed_ansible import installed_ansible
 from provision.located import LocatedDict, LocatedStr, location_of
 from provision.playbook.arguments import merge_arguments, read_arguments
 from provision.playbook.catalog import Catalog
@@ -87,6 +88,16 @@ def find_action(
     spec = catalog.find(name, collections)
     assert spec is not None
     return Action(spec, read_arguments(spec, data[name], place, catalog), place, written=name)
+
+
+def check_is_installed(action: Action, catalog: Catalog) -> None:
+    """With ``as_ansible``, raise PlaybookError for a missing module, even if it may not run."""
+    spec = action.spec
+    if not catalog.as_ansible or not isinstance(spec, ForeignSpec):
+        return
+    # Without Ansible, nothing shows which modules its users have.
+    if spec.refusal and not spec.path.name and installed_ansible():
+        raise PlaybookError(spec.refusal, at=action.at, hint=spec.hint)
 
 
 def check_can_run(action: Action, settings: Settings) -> None:

@@ -93,6 +93,8 @@ def _split_text(
     try:
         return parse_text(text, at, is_option)
     except PlaybookError:
+        if catalog.as_ansible:
+            raise
         # A here-document can contain a single apostrophe. But the command must not run without
         # a chdir or creates that stands before or after it.
         words = text.split()

@@ -106,6 +106,7 @@ class Catalog:
 
     Attributes:
         rejected: short or full names of modules that playbooks must not use.
+        as_ansible: refuse a file with a task that Ansible cannot load.
     """
 
     def __init__(
@@ -118,6 +119,7 @@ class Catalog:
     ) -> None:
         self.foreign = foreign or ForeignModules(Collections())
         self.rejected: frozenset[str] = frozenset()
+        self.as_ansible = False
         self._by_name: dict[str, Spec] = {}
         self._by_short_name: dict[str, Spec] = {}
         for spec in (*statements, *specs):

@@ -18,6 +18,18 @@ from provision.templating.plugins import PLUGINS
 
 _ACTIONS = ("package", "template")
 """Actions that only call a module. Ansible's versions of the others cannot change this run."""
+_EQUIVALENT = frozenset(
+    {"apt", "apt_repository", "command", "dnf", "package", "package_facts", "ping", "service"}
+    | {"setup", "shell", "slurp"}
+)
+"""Modules that turn off their own tolerances, or have none."""
+
+
+def is_stricter(spec: Spec, args: Mapping[str, Any]) -> bool:
+    """Return whether Ansible's module may fail or report a change where provision's does not."""
+    if spec.name in ("copy", "template"):
+        return bool(args.get("remote_src") or args.get("attributes"))
+    return spec.name not in _EQUIVALENT and _is_replaceable(spec)
 
 
 def find(spec: Spec, catalog: Catalog) -> ForeignSpec | None:

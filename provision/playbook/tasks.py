@@ -9,7 +9,7 @@ from typing import Any
 from provision.errors import Location, PlaybookError, did_you_mean
 from provision.located import LocatedDict, location_of
 from provision.playbook import values
-from provision.playbook.actions import Action, check_can_run, find_action
+from provision.playbook.actions import Action, check_can_run, check_is_installed, find_action
 from provision.playbook.arguments import merge_arguments, refuse_internal_names, validate_arguments
 from provision.playbook.catalog import IMPORTS, INCLUDES
 from provision.playbook.context import LoadState, TaskListContext
@@ -184,6 +184,7 @@ def _read_task(
     own_settings = replace(own_settings, keyword_errors=(*own_settings.keyword_errors, *errors))
     args = merge_arguments(action.args, fields.pop("args", None), key_location(data, "args", at))
     settings = merge_settings(context.settings, own_settings)
+    check_is_installed(action, state.catalog)
     with state.errors.defer():
         check_can_run(action, settings)
     name = _read_name(data, level, state, at)

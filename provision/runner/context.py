@@ -44,6 +44,7 @@ class TaskContext:
             makes several calls. `strategies.pipelining` uses it.
         given_args: The arguments before validation, for Ansible's module of the same name.
         opened: The session, once a call has opened it.
+        nothing_pending: Check mode must not assume that earlier tasks would create anything.
     """
 
     play: PlayState
@@ -70,6 +71,7 @@ class TaskContext:
     opened: Session | None = None
     given_args: Mapping[str, Any] = field(default_factory=dict)
     _connection: Connection | None = None
+    nothing_pending: bool = False
 
     @property
     def run(self) -> RunState:
@@ -78,7 +80,9 @@ class TaskContext:
     @property
     def remote_tmp(self) -> str | None:
         """The folder for temporary files of Ansible's modules, if the user has chosen one."""
-        scope = self.play.scope(self.delegate, self.task, self.extras) if self.delegate else self.scope
+        scope = (
+            self.play.scope(self.delegate, self.task, self.extras) if self.delegate else self.scope
+        )
         folder = scope.get("ansible_remote_tmp")
         return folder if isinstance(folder, str) else self.run.options.remote_tmp
 
@@ -192,6 +196,8 @@ class TaskContext:
             on_output=self.on_output,
             chain=chain,
             job_directory=self.job_directory,
+            as_ansible=self.run.options.as_ansible,
+            nothing_pending=self.nothing_pending,
         )
 
     def result_of(self, reply: Reply) -> Result:

@@ -62,6 +62,7 @@ class RunOptions:
         strict: Treat an unknown tag or a missing file of ``vars_files`` as an error.
         as_ansible: Fail and report changes where Ansible does, without provision's tolerances.
         remote_tmp: The default of ``ansible_remote_tmp``.
+        inject_facts: Also offer facts as variables, such as ``ansible_hostname``.
     """
 
     check: bool = False
@@ -110,6 +111,7 @@ class RunOptions:
     strict: bool = False
     as_ansible: bool = False
     remote_tmp: str | None = None
+    inject_facts: bool = True
 
     def __post_init__(self) -> None:
         if self.forks < 1:

@@ -37,6 +37,8 @@ class RunState:
         no_play_had_hosts: No play has matched a host yet.
         unknown_names: Names in patterns that the inventory does not contain.
         failed, unreachable: Hosts that take no part in later plays.
+        would_change: Hosts for which check mode has reported a change.
+        might_change: Hosts on which check mode has left other work undone, such as a command.
         canceled: Set when the user aborts the run, which ends all waiting.
         pending_handlers: Notified handlers that have not run, in this run or in earlier ones.
         loaded: Task files and roles that includes have loaded.
@@ -58,6 +60,7 @@ class RunState:
         self.templar = Templar(
             vault=options.vault,
             lenient=options.allow_broken_conditionals,
+            as_ansible=options.as_ansible,
             settings=magic.settings(options),
             deprecate=lambda message, at: self.warn(message, at, deprecation=True),
         )
@@ -65,8 +68,12 @@ class RunState:
         self.custom_stats: dict[str, dict[str, Any]] = {}
         self.failed: set[str] = set()
         self.unreachable: set[str] = set()
+        self.would_change: set[str] = set()
+        self.might_change: set[str] = set()
         self.pending_handlers = PendingHandlers(
-            options.pending_handlers, forget=not options.resume_handlers, read_only=options.check
+            options.pending_handlers,
+            forget=options.as_ansible or not options.resume_handlers,
+            read_only=options.check,
         )
         self.no_play_had_hosts = True
         self.unknown_names: set[str] = set()
@@ -197,7 +204,13 @@ class RunState:
         collected = self._collected.get(host)
         if collected is None:
             collected = self._collected.setdefault(
-                host, CollectedVariables(host, self.options.fact_cache)
+                host,
+                CollectedVariables(
+                    host,
+                    self.options.fact_cache,
+                    inject=self.options.inject_facts,
+                    as_ansible=self.options.as_ansible,
+                ),
             )
         return collected
 

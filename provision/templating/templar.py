@@ -56,6 +56,7 @@ class Templar:
     Parameters:
         vault: passwords for ``!vault`` values.
         lenient: accept conditions that are not boolean.
+        as_ansible: refuse a range as the value of a template.
         settings: the values that the lookup ``config`` returns, by their names in Ansible.
         deprecate: receives warnings about syntax that ansible-core will stop accepting.
     """
@@ -65,6 +66,7 @@ class Templar:
         *,
         vault: Vault | None = None,
         lenient: bool = False,
+        as_ansible: bool = False,
         settings: Mapping[str, Any] | None = None,
         deprecate: Deprecate = lambda message, at: None,
     ) -> None:
@@ -72,6 +74,7 @@ class Templar:
         self.vault = vault
         self.settings = settings or {}
         self.lenient = lenient
+        self._as_ansible = as_ansible
 
     def scope(
         self,
@@ -102,7 +105,12 @@ class Templar:
             if not is_template(value):
                 return value
             location = location_of(value) or at or scope.at
-            return self.settle(self.evaluate(value, scope, at=location), scope, value, at=location)
+            result = self.evaluate(value, scope, at=location)
+            if self._as_ansible and isinstance(result, range):
+                raise TemplateError(
+                    "Ansible refuses a range here", at=location, hint="add `| list`"
+                )
+            return self.settle(result, scope, value, at=location)
         if isinstance(value, dict):
             pairs = ((key, self.render(item, scope, at=at)) for key, item in value.items())
             return {key: item for key, item in pairs if item is not OMIT}

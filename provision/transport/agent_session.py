@@ -366,6 +366,10 @@ def request_head(number: int, request: Request, *, is_last: bool = False, **fiel
         message["chain"] = request.chain
     if request.job_directory is not None:
         message["job_directory"] = request.job_directory
+    if request.as_ansible:
+        message["as_ansible"] = True
+    if request.nothing_pending:
+        message["nothing_pending"] = True
     if is_last:
         message["last"] = True
     return protocol.head(message, len(request.blob))

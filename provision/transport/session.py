@@ -29,6 +29,7 @@ class Request:
             one fails, the node drops the rest of its chain.
         job_directory: run the module in the background for at most ``timeout``. The reply only says
             that it has started, and a file in this folder receives the result.
+        as_ansible, nothing_pending: see ``provision.agent.task.ModuleTask``.
     """
 
     module: str
@@ -41,6 +42,8 @@ class Request:
     on_output: Callable[[str], None] | None = None
     chain: int | None = None
     job_directory: str | None = None
+    as_ansible: bool = False
+    nothing_pending: bool = False
 
 
 class Reply(NamedTuple):

@@ -56,10 +56,10 @@ def run_ansible(case: Case, scratch: Path, node: Node | None = None) -> tuple[di
 
 
 def run_provision(
-    case: Case, scratch: Path, node: Node | None = None
+    case: Case, scratch: Path, node: Node | None = None, *, as_ansible: bool = False
 ) -> tuple[dict[str, Any], str]:
     """Run a case with `provision play`; return the outcome and the output."""
-    environment = {}
+    environment = {"PROVISION_AS_ANSIBLE": "1"} if as_ansible else {}
     if case.ansible:
         programs = ansible_venv.program("ansible-playbook").parent
         environment["PATH"] = f"{os.environ['PATH']}:{programs}"

@@ -162,7 +162,8 @@ def _install(
         result["changed"] = True
     if not steps:
         return
-    if task.check and args["name"] and steps[0][0] == "install" and not aptget.has_lists():
+    installs = args["name"] and steps[0][0] == "install"
+    if task.check and not task.as_ansible and installs and not aptget.has_lists():
         result["changed"] = True
         result["warnings"] = [
             "This node has no package lists yet: check mode cannot tell whether apt can install "

@@ -115,7 +115,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         text = "sshd cannot read this key, so nobody can log in with it: {}"
         result["warnings"] = [text.format(key.line[:60]) for key in unreadable_keys]
     if path is None or (account is None and not task.check):
-        if task.check:
+        if task.accepts_missing:
             # An earlier task would have created the user.
             return dict(result, changed=True)
         raise task.fail(f"there is no user '{args['user']}'")

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from provision.agent.consul.api import COLLECTION, CONNECTION, Answer, Consul, connect
 from provision.agent.conversion import to_json, to_text
 from provision.agent.spec import Param, Spec
-from provision.agent.task import ModuleTask, warn
+from provision.agent.task import ModuleTask
 
 SPEC = Spec(
     name="consul_kv",
@@ -99,7 +99,9 @@ def _check_key(task: ModuleTask, reads: bool) -> None:
         problem = "contains . or .. as a segment"
     else:
         if key.startswith("/"):
-            warn(f"the leading slash of key '{key}' is ignored, and Ansible refuses it; remove it")
+            task.tolerate(
+                f"the leading slash of key '{key}' is ignored, and Ansible refuses it; remove it"
+            )
         return
     raise task.fail(
         f"key '{key}' {problem}, so it could match other keys than intended; "

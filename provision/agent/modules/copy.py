@@ -168,7 +168,7 @@ def _copy_remote_src(task: ModuleTask) -> Dict[str, Any]:
     if src is None:
         raise task.fail("remote_src needs src")
     if not os.path.exists(src):
-        if task.check:
+        if task.accepts_missing:
             return {"changed": True, "src": src, "dest": args["dest"]}
         raise task.fail(f"the source {src} does not exist on the node", src=src)
     if os.path.isdir(src):
@@ -239,7 +239,8 @@ def put(
         if task.diff and change.changed:
             result["diff"] = permissions.diff(dest, change)
         return dict(result, **file_info.describe(dest))
-    parent = files.existing_parent(task, dest)
+    would_create_parent = task.check and args["dest"].endswith("/")
+    parent = would_create_parent or files.existing_parent(task, dest)
     before = files.read_bytes(dest) if exists and task.diff else None
     if content is None:
         missing_content = {"changed": False, "need_content": True, "dest": dest}

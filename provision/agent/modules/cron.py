@@ -10,7 +10,7 @@ from typing import Any, Dict, List, Optional
 
 from provision.agent import editing, files, safe_path
 from provision.agent.spec import Param, Spec
-from provision.agent.task import ModuleTask, warn
+from provision.agent.task import ModuleTask
 
 _SPECIAL_TIMES = ("annually", "daily", "hourly", "monthly", "reboot", "weekly", "yearly")
 
@@ -105,7 +105,9 @@ def _validate(task: ModuleTask) -> None:
             raise task.fail(f"{name} must not contain newlines, because cron reads line by line")
     is_placed = args["state"] == "present" and (args["insertafter"] or args["insertbefore"])
     if is_placed and not args["env"]:
-        warn("insertafter and insertbefore do not place jobs, and Ansible refuses them; omit them")
+        task.tolerate(
+            "insertafter and insertbefore do not place jobs, and Ansible refuses them; omit them"
+        )
     if args["env"] and _variable_name(args["name"] + "=") != args["name"]:
         raise task.fail(f"'{args['name']}' is not a variable's name: remove spaces, # and =")
 

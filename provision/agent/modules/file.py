@@ -200,7 +200,7 @@ def _tree(path: str) -> Iterator[str]:
 
 
 def _ensure_file(task: ModuleTask, path: str, before: str, change: _Change) -> None:
-    if before == "absent" and task.check:
+    if before == "absent" and task.accepts_missing:
         # An earlier task would have created it.
         change.becomes("file")
         return
@@ -228,7 +228,7 @@ def _apply_attributes(
 def _touch(task: ModuleTask, path: str, before: str, change: _Change) -> None:
     if before == "absent":
         change.becomes("file")
-        if task.check or not files.existing_parent(task, path):
+        if not files.existing_parent(task, path) or task.check:
             return
         try:
             with safe_path.pinned_name(path) as name:
@@ -301,7 +301,7 @@ def _ensure_link(task: ModuleTask, path: str, before: str, change: _Change) -> N
         src = os.readlink(path)
     target = os.path.join(os.path.dirname(path), src)
     missing = args["src"] is not None and not os.path.exists(target)
-    if missing and not args["force"] and not task.check:
+    if missing and not args["force"] and not task.accepts_missing:
         raise task.fail(
             f"the link's target {target} does not exist; use force=true to create the link anyway",
             path=path,
@@ -327,9 +327,9 @@ def _ensure_link(task: ModuleTask, path: str, before: str, change: _Change) -> N
         if before == "link":
             change.before["src"] = os.readlink(path)
             change.after["src"] = src
+        files.existing_parent(task, path)
         if task.check:
             return
-        files.existing_parent(task, path)
         if before == "directory":
             with safe_path.pinned_name(path) as name:
                 os.rmdir(name)
@@ -354,7 +354,7 @@ def _ensure_hard_link(task: ModuleTask, path: str, before: str, change: _Change)
             raise task.fail("src is required for creating new hardlinks", path=path)
         src = path
     if not os.path.exists(src):
-        if task.check:
+        if task.accepts_missing:
             change.becomes("hard")
             return
         raise task.fail("src does not exist", path=path, dest=path, src=src)
@@ -370,9 +370,9 @@ def _ensure_hard_link(task: ModuleTask, path: str, before: str, change: _Change)
             src = safe_path.resolve(src)
         _refuse_foreign_folder(task, path, src)
         change.becomes("hard")
+        files.existing_parent(task, path)
         if task.check:
             return
-        files.existing_parent(task, path)
         with safe_path.pinned_name(src) as source:
             _link_atomically(task, path, lambda name: os.link(source, name))
     _apply_attributes(task, path, change)

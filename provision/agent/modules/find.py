@@ -11,7 +11,7 @@ from typing import Any, Callable, Dict, Iterator, List, Optional, Pattern
 
 from provision.agent import file_info, files, modes, safe_path
 from provision.agent.spec import Param, Spec
-from provision.agent.task import ModuleFailed, ModuleTask, warn
+from provision.agent.task import ModuleFailed, ModuleTask
 
 SPEC = Spec(
     name="find",
@@ -151,7 +151,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 def _limit(task: ModuleTask) -> Optional[int]:
     limit: Optional[int] = task.args["limit"]
     if limit == 0:
-        warn("limit 0 finds all files, and Ansible refuses it; omit limit")
+        task.tolerate("limit 0 finds all files, and Ansible refuses it; omit limit")
         return None
     if limit is not None and limit < 0:
         raise task.fail(f"limit is {limit}; use 1 or more, or omit it to find all files")

@@ -70,7 +70,7 @@ def _absent(task: ModuleTask, regexp: Optional[editing.Expression]) -> Dict[str,
     remaining = [
         line
         for line in lines
-        if not (_matches(task, regexp, line) if has_pattern else _same(line, args["line"]))
+        if not (_matches(task, regexp, line) if has_pattern else _same(task, line))
     ]
     removed = len(lines) - len(remaining)
     result = editing.finish(task, before, "".join(remaining), f"{removed} line(s) removed")
@@ -95,8 +95,9 @@ def _matches(task: ModuleTask, regexp: Optional[editing.Expression], line: str) 
     return task.args["search_string"] is not None and task.args["search_string"] in line
 
 
-def _same(line: str, other: str) -> bool:
-    return line.rstrip("\r\n") == other.rstrip("\r\n")
+def _same(task: ModuleTask, line: str) -> bool:
+    wanted: str = task.args["line"]
+    return line.rstrip("\r\n") == (wanted if task.as_ansible else wanted.rstrip("\r\n"))
 
 
 def _place_line(task: ModuleTask, lines: List[str], regexp: Optional[editing.Expression]) -> str:
@@ -109,19 +110,19 @@ def _place_line(task: ModuleTask, lines: List[str], regexp: Optional[editing.Exp
         if regexp and args["backrefs"]:
             new_line = _expand(task, regexp, lines[index])
         return _replace_line(lines, index, new_line)
-    equal_indexes = [i for i, line in enumerate(lines) if _same(line, new_line)]
+    equal_indexes = [i for i, line in enumerate(lines) if _same(task, line)]
     if equal_indexes and not args["firstmatch"]:
         return _replace_line(lines, equal_indexes[-1], new_line)
     index, searched_lines = _insertion(task, lines)
     equal_indexes = [i for i in equal_indexes if i < searched_lines]
     if equal_indexes:
         return _replace_line(lines, equal_indexes[-1], new_line)
-    if args["backrefs"] or (index < len(lines) and _same(lines[index], new_line)):
+    if args["backrefs"] or (index < len(lines) and _same(task, lines[index])):
         return ""
     # Only the last line of a file can lack a newline.
     if index == len(lines) and lines and not lines[-1].endswith(("\n", "\r")):
         lines[-1] += "\n"
-    lines.insert(index, new_line)
+    lines.insert(index, args["line"] + "\n" if task.as_ansible else new_line)
     return "line added"
 
 
@@ -155,9 +156,7 @@ def _insertion(task: ModuleTask, lines: List[str]) -> Tuple[int, int]:
     if not args[name] or args["insertafter"] == "EOF":
         return len(lines), len(lines)
     anchor = editing.Expression(task, name)
-    places = [
-        i for i, line in enumerate(lines) if anchor.search(line) and not _same(line, args["line"])
-    ]
+    places = [i for i, line in enumerate(lines) if anchor.search(line) and not _same(task, line)]
     if not places:
         return len(lines), len(lines)
     offset = 1 if name == "insertafter" else 0

@@ -126,10 +126,12 @@ def _set(task: ModuleTask, name: str, value: str) -> bool:
         if not task.check:
             with open(path, "w") as file:
                 file.write(value + "\n")
+        elif task.args["ignoreerrors"] or task.nothing_pending:
+            os.close(os.open(path, os.O_WRONLY))  # A read-only parameter never changes.
     except OSError as error:
         if task.args["ignoreerrors"]:
             return False
-        if task.check and isinstance(error, FileNotFoundError):
+        if task.accepts_missing and isinstance(error, FileNotFoundError):
             return True
         why = error.strerror
         if isinstance(error, FileNotFoundError):

@@ -97,7 +97,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if args["creates"] is not None and os.path.lexists(args["creates"]):
         return dict(result, skipped=True, msg=f"skipped, since {args['creates']} exists")
     if not os.path.isdir(dest):
-        if task.check:
+        if task.accepts_missing:
             return dict(result, changed=True)
         raise task.fail(f"dest {dest} is not a directory; create it first with the file module")
     options = unpack_options.options_from(
@@ -128,7 +128,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         finally:
             shutil.rmtree(folder, ignore_errors=True)
     if not os.path.isfile(src):
-        if task.check:
+        if task.accepts_missing:
             return dict(result, changed=True)
         raise task.fail(f"the archive {src} does not exist on the node", src=src)
     with safe_path.pinned(src) as pinned:

@@ -191,7 +191,7 @@ def _check_groups(task: ModuleTask) -> None:
     requested = [args["group"]] if args["group"] else []
     missing = accounts.missing_groups(requested + _groups(args))
     # In check mode, assume that an earlier task would have created them.
-    if missing and not task.check:
+    if missing and not task.accepts_missing:
         raise task.fail(
             f"there is no group {', '.join(missing)}; create it first with the group module",
             name=args["name"],

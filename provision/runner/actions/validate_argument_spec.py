@@ -35,7 +35,7 @@ def run(context: TaskContext) -> Result:
     values.update(args["provided_arguments"] or {})
     context.censor.add_secrets(secrets(options, values))
     errors = find_errors(options, values)
-    if errors and all(map(_ONLY_EMPTY_ENTRY.search, errors)):
+    if errors and not context.run.options.as_ansible and all(map(_ONLY_EMPTY_ENTRY.search, errors)):
         result["warnings"] = [f"Ansible refuses this: {error}" for error in errors]
     elif errors:
         result.update(

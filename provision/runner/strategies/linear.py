@@ -122,6 +122,8 @@ class Linear(Strategy):
                         update.apply(self.run.collected(host))
             for host in other_hosts:
                 if outcome.failed:
+                    if self.run.options.as_ansible:  # Ansible rescues only the first host.
+                        self.run.failed.add(host)
                     self.fail(host, steps[host], outcome)
                 else:  # only the first host gets included tasks, as in Ansible
                     self.play.cursors[host].advance()

@@ -7,6 +7,7 @@ from typing import Any
 
 from provision.agent.spec import ArgumentError, Spec
 from provision.errors import Location, TaskFailed, TemplateError
+from provision.installed_ansible import how_to_install
 from provision.located import location_of
 from provision.playbook import reference
 from provision.playbook.arguments import ARGS_TEMPLATE, RAW_PARAMS, is_whole_template
@@ -100,7 +101,7 @@ def _validate(task: Task, spec: Spec, given: dict[str, Any], play: PlayState) ->
         }
         arguments = {name: value for name, value in arguments.items() if name in declared_names}
     try:
-        return Arguments(spec, {**extra_args, **spec.validate(arguments)}, given)
+        validated = {**extra_args, **spec.validate(arguments)}
     except ArgumentError as error:
         if (other := reference.find_accepting(spec, given, error, catalog)) is not None:
             return Arguments(other, given, given)
@@ -108,6 +109,16 @@ def _validate(task: Task, spec: Spec, given: dict[str, Any], play: PlayState) ->
         message = error.message.removeprefix(f"{spec.name}: ")
         hint = reference.hint_for(spec, error, catalog)
         raise TaskFailed(message, at=at or task.at, hint=hint) from None
+    if play.run.options.as_ansible and reference.is_stricter(spec, validated):
+        other = reference.find(spec, catalog)
+        if other is None:
+            play.run.warn(
+                f"{spec.collection} is not installed, so provision's modules run instead, and "
+                f"accept some tasks that fail under Ansible; {how_to_install(spec.collection)}"
+            )
+        elif not (other.action and task.async_):  # Action plugins cannot start jobs here.
+            return Arguments(other, given, given)
+    return Arguments(spec, validated, given)
 
 
 def environment_of(

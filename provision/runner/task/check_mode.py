@@ -1,4 +1,4 @@
-"""Skip tasks in check mode that fail because of unknown values.
+"""Track what check mode leaves undone, and skip tasks that fail because of unknown values.
 
 A command that check mode skips registers an empty result. A later task that fails because of that
 is skipped instead, with the reason, and so are the tasks that depend on it.
@@ -9,11 +9,38 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from provision.playbook.foreign import ForeignSpec
 from provision.playbook.model import Task
+from provision.runner.actions.registry import ACTIONS
+from provision.runner.context import TaskContext
 from provision.runner.outcome import Result
 from provision.runner.variables.collected import CollectedVariables
 from provision.templating import Scope, is_template
 from provision.templating.names import names_used
+
+_FILE_ACTIONS = ("assemble", "copy", "template", "unarchive")
+
+
+def hosts_of(context: TaskContext) -> set[str]:
+    """Return a task's host and its delegate."""
+    return {context.host, context.delegate or context.host}
+
+
+def note_pending(context: TaskContext, result: Result) -> None:
+    """Record whether check mode has left a change undone, or has skipped a task."""
+    is_silent = False in (context.task.changed_when or ())
+    if result.get("changed") and not is_silent:
+        context.run.would_change.update(hosts_of(context))
+    elif result.get("changed") or result.get("skipped"):
+        context.run.might_change.update(hosts_of(context))
+
+
+def may_have_assumed(context: TaskContext) -> bool:
+    """Return whether a task's module may have accepted something missing, and can run again."""
+    if isinstance(context.spec, ForeignSpec) or context.job_directory:
+        return False
+    action = context.task.action
+    return not context.run.options.as_ansible and (action in _FILE_ACTIONS or action not in ACTIONS)
 
 
 def skip_if_guess_failed(

@@ -205,13 +205,17 @@ class TaskExecutor:
         task = self.task
         condition = self.preparation.false_condition(scope)
         if condition is not None:
+            if self._run.options.as_ansible:  # An error in delegate_to also fails a skipped task.
+                self.preparation.delegate_scope(scope, item)
             return results.skipped_by(condition)
         scope = self.preparation.delegate_scope(scope, item)
         context = self.preparation.context(scope, item)
         spec = context.spec
         arguments = Arguments(spec, dict(context.args), context.given_args)
         if context.check and not spec.check_mode and controller_part(task, spec) is None:
-            return results.skipped_in_check_mode(spec)
+            result = results.skipped_in_check_mode(spec)
+            check_mode.note_pending(context, result)
+            return result
         retries = DEFAULT_RETRIES if task.until else 0
         if task.retries is not None:
             retries = max(0, int(self.preparation.number("retries", task.retries, 0, scope)))
@@ -253,6 +257,8 @@ class TaskExecutor:
                 result = background.wait_for_job(context, result)
             if result.pop(UNSUPPORTED, False):
                 result = self._call_reference(context, result)
+            elif context.check and result.get("changed"):
+                result = self._expected_failure(context) or result
         except TaskFailed as error:
             result = results.failure(error)
         if "failed" not in result and not result.get("skipped"):
@@ -261,6 +267,8 @@ class TaskExecutor:
         if number:
             result["attempts"] = number
         self._collect_variables(result, context)
+        if context.check:
+            check_mode.note_pending(context, result)
         if not result.get("skipped"):
             conditions.apply_result_conditions(task, result, context.scope, self._templar)
         return result
@@ -269,6 +277,26 @@ class TaskExecutor:
         """Run the task's action on the controller, or call its module on the node."""
         action = controller_part(self.task, context.spec)
         return action(context) if action else context.call(self.task.action, context.args)
+
+    def _expected_failure(self, context: TaskContext) -> Result | None:
+        """Return the failure that a real run would get and handle, instead of a predicted change.
+
+        Check mode assumes that earlier tasks create what is missing. If none of them would, a task
+        for an optional file or service would otherwise report drift forever.
+        """
+        if not check_mode.may_have_assumed(context):
+            return None
+        failed_when = self.task.failed_when or ()
+        ignores = False in failed_when or self._applies("ignore_errors", context.scope)
+        handles = failed_when or self.play.cursors[self.host].is_rescuable()
+        hosts = check_mode.hosts_of(context)
+        if hosts & self._run.would_change or not (
+            ignores or (handles and not hosts & self._run.might_change)
+        ):
+            return None
+        # A subclass would return the reply that it already has.
+        result = TaskExecutor._call(self, replace(context, nothing_pending=True))
+        return result if result.get("failed") and not result.get("changed") else None
 
     def _call_reference(self, context: TaskContext, refusal: Result) -> Result:
         """Run Ansible's module for a task that the node has found to be unsupported."""
@@ -303,9 +331,12 @@ class TaskExecutor:
         unprefixed = self._run.collected(self.host).unprefixed
 
         def is_defined(name: str) -> bool:
-            return self.preparation.layers.get(name, _MISSING) is not unprefixed.get(name, _MISSING)
+            value = self.preparation.layers.get(name, _MISSING)
+            return not self._run.options.as_ansible and value is not unprefixed.get(name, _MISSING)
 
-        variables = update.for_task(self.scope.raw("ansible_facts") or {}, is_defined)
+        variables = update.for_task(
+            self.scope.raw("ansible_facts") or {}, is_defined, inject=self._run.options.inject_facts
+        )
         context.scope = context.scope.child(variables)
         if task.loop is not None:
             self._updated_variables.update(variables)

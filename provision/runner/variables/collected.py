@@ -21,6 +21,8 @@ class CollectedVariables:
     Parameters:
         host: The host's name in the cache.
         cache: Provides the facts of earlier runs, and receives all changes.
+        inject: Whether facts become variables. ``ansible_local`` always does.
+        as_ansible: Give facts without the prefix the same precedence as the others.
 
     Attributes:
         assigned: Variables of set_fact and register.
@@ -34,11 +36,21 @@ class CollectedVariables:
     """
 
     __slots__ = (
-        "_cache", "_host", "assigned", "facts", "guessed", "has_gathered", "included", "injected",
-        "unprefixed",
+        "_as_ansible", "_cache", "_host", "_inject", "_plain_names", "assigned", "facts", "guessed",
+        "has_gathered", "included", "injected", "unprefixed",
     )  # fmt: skip
 
-    def __init__(self, host: str = "", cache: FactCache | None = None) -> None:
+    def __init__(
+        self,
+        host: str = "",
+        cache: FactCache | None = None,
+        *,
+        inject: bool = True,
+        as_ansible: bool = False,
+    ) -> None:
+        self._inject = inject
+        self._as_ansible = as_ansible
+        self._plain_names: set[str] = set()
         self.facts: dict[str, Any] = {}
         self.injected: dict[str, Any] = {"ansible_facts": self.facts}
         self.unprefixed: dict[str, Any] = {}
@@ -66,17 +78,20 @@ class CollectedVariables:
             self.facts[name.removeprefix(_PREFIX) if name != "ansible_local" else name] = value
             if is_reserved(name):
                 refused_names.append(name)
-            elif name.startswith(_PREFIX):
-                self.injected[name] = value
-            else:
-                self.unprefixed[name] = value
+                continue
+            is_plain = not name.startswith(_PREFIX)
+            if is_plain:
+                self._plain_names.add(name)
+            if self._inject or name == "ansible_local":
+                layer = self.unprefixed if is_plain and not self._as_ansible else self.injected
+                layer[name] = value
         if self._cache is not None:
             self._cache.write(self._host, self._named_facts())
         return refused_names
 
     def _named_facts(self) -> dict[str, Any]:
         """Return all facts by the names that modules gave them."""
-        unprefixed_names = {*self.unprefixed, "ansible_local"}
+        unprefixed_names = {*self._plain_names, "ansible_local"}
         facts = {
             n if n in unprefixed_names else _PREFIX + n: value for n, value in self.facts.items()
         }
@@ -87,6 +102,7 @@ class CollectedVariables:
         self.facts.clear()
         self.injected.clear()
         self.unprefixed.clear()
+        self._plain_names.clear()
         self.injected["ansible_facts"] = self.facts
         self.has_gathered = False
         if self._cache is not None:
@@ -125,17 +141,22 @@ class VariableUpdate(NamedTuple):
         return []
 
     def for_task(
-        self, known_facts: Mapping[str, Any], is_defined: Callable[[str], bool]
+        self,
+        known_facts: Mapping[str, Any],
+        is_defined: Callable[[str], bool],
+        *,
+        inject: bool = True,
     ) -> Mapping[str, Any]:
         """Return the variables that the rest of the same task sees, above all others.
 
         Parameters:
             known_facts: The ``ansible_facts`` so far.
             is_defined: Tells whether something other than a fact defines a variable.
+            inject: Whether facts become variables.
         """
         if self.action in ("include_vars", "set_fact"):
             return self.facts
-        collected = CollectedVariables()
+        collected = CollectedVariables(inject=inject)
         collected.facts.update(known_facts)
         collected.add_facts(self.facts)
         new_variables = {

@@ -92,7 +92,14 @@ class LocalSessions:
         module = load_module(request.module)
         args = module.SPEC.validate(request.args, on_node=True)
         task = ModuleTask(
-            args, request.check, request.diff, request.blob, request.env, request.on_output
+            args,
+            request.check,
+            request.diff,
+            request.blob,
+            request.env,
+            request.on_output,
+            as_ansible=request.as_ansible,
+            nothing_pending=request.nothing_pending,
         )
         try:
             return Reply(module.run(task), task.reply_blob)

@@ -1,0 +1,89 @@
+"""PROVISION_AS_ANSIBLE turns off tolerances that apply without it."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from provision.agent import aptget
+from provision.agent.task import ModuleTask
+from tests import forked
+
+GATHER = "getent: {database: passwd, key: root}"
+NO_INJECTION = {"ANSIBLE_INJECT_FACT_VARS": "false"}
+
+
+@pytest.fixture
+def play(tmp_path):
+    def run(tasks, switch, *options, **variables):
+        lines = "".join(f"\n  - {task}" for task in tasks)
+        (tmp_path / "site.yml").write_text(f"- hosts: all\n  gather_facts: false\n  tasks:{lines}")
+        (tmp_path / "hosts").write_text("one ansible_connection=local getent_passwd=mine")
+        env = {**os.environ, **variables, "PROVISION_AS_ANSIBLE": switch}
+        arguments = ["play", "-i", "hosts", "site.yml", *options]
+        return forked.run(arguments, cwd=tmp_path, env=env, timeout=100, merge_output=True)
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("tasks", "reason"),
+    [
+        (["lineinfile: {path: missing, line: x}"], "does not exist"),
+        (["user: {name: root, groups: no-such-group}"], "no-such-group"),
+        (["find: {paths: ., limit: 0}"], "limit"),
+        (['shell: "true # it\'s"'], "is not closed"),
+        (["{command: echo 1, register: r}", "assert: {that: r.stdout == '1'}"], "r.stdout"),
+        ([GATHER, "assert: {that: getent_passwd == 'mine'}"], "mine"),
+        (["{ping: , loop: '{{ r }}', vars: {r: '{{ range(1) }}'}}"], "| list"),
+    ],
+)
+def test_a_tolerated_task_fails(play, tasks, reason):
+    assert play(tasks, "0", "--check").returncode == 0
+    result = play(tasks, "1", "--check")
+    assert result.returncode in (2, 4)
+    assert reason in result.stdout
+
+
+def test_a_variable_can_still_hold_a_range(play):
+    task = "{ping: , loop: '{{ r | list }}', vars: {r: '{{ range(1) }}'}}"
+    assert play([task], "1").returncode == 0
+
+
+def test_inject_facts_as_vars_applies_only_with_the_switch(play, tmp_path):
+    tasks = [
+        "{setup: {gather_subset: min}, failed_when: ansible_system is defined}",
+        "assert: {that: [ansible_system is undefined, ansible_facts.system is defined]}",
+        "assert: {that: ansible_local is defined}",
+    ]
+    assert play(tasks, "1").returncode == 2
+    ignored = play(tasks, "", **NO_INJECTION)
+    assert ignored.returncode == 2
+    assert "does not use" in ignored.stdout
+    from_variable = play(tasks, "1", **NO_INJECTION)
+    (tmp_path / "ansible.cfg").write_text("[defaults]\ninject_facts_as_vars = False")
+    for result in (from_variable, play(tasks, "1")):
+        assert result.returncode == 0, result.stdout
+        assert "does not use" not in result.stdout
+
+
+def test_one_warning_says_that_ansible_is_missing(play):
+    result = play(["stat: {path: .}", "find: {paths: .}"], "1", PATH="/nonexistent")
+    assert result.stdout.count("ansible.builtin is not installed") == 1
+
+
+def test_an_unclear_value_is_refused(play):
+    assert "neither true nor false" in play(["ping:"], "maybe").stdout
+
+
+@pytest.mark.parametrize(
+    ("as_ansible", "library", "fetches"), [(True, ".", 0), (True, "missing", 1), (False, ".", 1)]
+)
+def test_apt_fetches_missing_lists_only_if_ansible_would(monkeypatch, as_ansible, library, fetches):
+    updates = []
+    monkeypatch.setattr(aptget, "_PYTHON_APT", library)
+    monkeypatch.setattr(aptget, "has_lists", lambda: False)
+    monkeypatch.setattr(aptget, "update", lambda task, **options: updates.append(task))
+    aptget.need_lists(ModuleTask({"lock_timeout": 1}, as_ansible=as_ansible))
+    assert len(updates) == fetches
