@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+import venv
 
 import pytest
 
@@ -108,3 +109,38 @@ def test_a_diff_is_registered_but_shown_only_on_request(play, tmp_path):
     assert "+token" not in (tmp_path / "run.html").read_text()
     assert "token" not in play([probe(DIFF, diff=False)], "--diff")
     assert "+token" in play([probe(DIFF, diff=True)])
+
+
+def test_a_pth_file_counts_after_it_or_its_folder_has_changed(play, tmp_path):
+    venv.create(tmp_path / "python", symlinks=True)
+    [site] = tmp_path.glob("python/lib/*/site-packages")
+    (site / "own.pth").write_text(f"{tmp_path}/first\n")
+    tasks = [
+        probe(),
+        {"shell": "mkdir first second; touch first/one.py second/two.py"},
+        probe("import one"),
+        {"shell": f"echo \"$PWD/second\" >> '{site}/own.pth'"},
+        probe("import two"),
+    ]
+    play(tasks, "-e", json.dumps({"ansible_python_interpreter": f"{tmp_path}/python/bin/python"}))
+
+
+def test_temporary_files_are_in_remote_tmp_if_it_can_be_used(play, tmp_path):
+    (tmp_path / "ansible.cfg").write_text(f"[defaults]\nremote_tmp = {tmp_path}/configured")
+    play(
+        [
+            probe("assert '/configured/' in module.tmpdir"),
+            probe(
+                "assert '/a/b/' in module.tmpdir", vars={"ansible_remote_tmp": f"{tmp_path}/a/b"}
+            ),
+            probe("os.listdir(module.tmpdir)", vars={"ansible_remote_tmp": "/dev/null/a"}),
+        ]
+    )
+    assert not (tmp_path / "a").exists()
+
+
+@pytest.mark.long
+def test_a_large_result_arrives(play):
+    play(
+        [probe("result['x'] = 'x' * 73_000_000", register="r", failed_when="r.x | length != 73e6")]
+    )

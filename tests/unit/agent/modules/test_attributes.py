@@ -102,3 +102,16 @@ def test_contexts_are_ignored_without_selinux(
     result = call("file", path=str(tmp_path), setype="etc_t")
     assert not result["changed"] and "secontext" not in result
     assert not permissions.apply(str(tmp_path), {"setype": "etc_t"}, check=False).changed
+
+
+def test_an_append_only_file_accepts_only_the_current_time(
+    call: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def utime(path: str, ns: Any = None) -> None:  # Only root can set the real flag.
+        if ns:
+            raise PermissionError(errno.EPERM, "Operation not permitted")
+
+    monkeypatch.setattr(os, "utime", utime)
+    args = {"path": str(tmp_path / "log"), "state": "touch"}
+    assert call("file", **args)["changed"]
+    assert "cannot set the times" in call("file", access_time="202001010000.00", **args)["msg"]

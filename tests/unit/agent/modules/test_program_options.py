@@ -100,3 +100,10 @@ def test_an_init_script_can_be_enabled(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(systemd.Systemd, "show", lambda *_: status)
     monkeypatch.setattr(systemd.Systemd, "control", lambda *_: Completed(1, "disabled\n", ""))
     assert systemd.converge(ModuleTask({}, check=True), "a", None, True)["changed"]
+
+
+def test_sysctl_predicts_no_change_of_an_ignored_read_only_value(call: Any, tmp_path: Path) -> None:
+    file = tmp_path / "sysctl.conf"
+    file.write_text("kernel.ostype=Other\n")
+    args = {"name": "kernel.ostype", "value": "Other", "sysctl_file": str(file), "reload": False}
+    assert not call("sysctl", check=True, sysctl_set=True, ignoreerrors=True, **args)["changed"]
