@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from provision import deprecation
 from provision.errors import Location, PlaybookError
 
-_ids = itertools.count(1)
+task_ids = itertools.count(1)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -159,7 +159,7 @@ class Task:
     own_vars: dict[str, Any] = field(default_factory=dict)
     module: str = ""
     read_as: Callable[[str], Task] | None = None
-    id: int = field(default_factory=lambda: next(_ids))
+    id: int = field(default_factory=lambda: next(task_ids))
 
     @property
     def title(self) -> str:

@@ -110,7 +110,8 @@ def wait_for_job(context: TaskContext, started: Result) -> Result:
             return {**result, "failed": True, "msg": message}
         if time.monotonic() >= next_report:
             next_report += context.poll
-            context.run.publish(Polled(task_id=context.task.id, host=context.host, job=str(job)))
+            task_id = context.play.event_id(context.task, context.host)
+            context.run.publish(Polled(task_id=task_id, host=context.host, job=str(job)))
 
 
 def _needs_controller(task: Task) -> bool:

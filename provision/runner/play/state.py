@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from provision.agent.spec import Spec
 from provision.errors import TemplateError
-from provision.playbook.model import Node, Play, Role, Task
+from provision.playbook.model import Node, Play, Role, Task, task_ids
 from provision.runner.events import Traced
 from provision.runner.handlers.definitions import Handlers
 from provision.runner.handlers.pending import play_key
@@ -85,6 +85,8 @@ class PlayState:
             "playbook_dir": str(self.directory),
             **magic.role_name_variables(play.roles),
         }
+        self._ids_by_title: dict[int, dict[str, int]] = {}
+        self._event_ids: dict[tuple[str, int], int] = {}
         self._before_start: set[str] = set()
         self._selected: dict[int, bool] = {}
         self._search: dict[Any, tuple[Path, ...]] = {}
@@ -303,6 +305,22 @@ class PlayState:
         self._active[:] = self.run.available(self.hosts)
 
     # tasks and handlers
+
+    def set_title(self, task: Task, title: str, hosts: Sequence[str]) -> int:
+        """Record the title under which hosts run a task, and return its ID for events.
+
+        Each title has its own ID, because a looped include runs one task under several names.
+        """
+        if not is_template(task.title):
+            return task.id
+        ids = self._ids_by_title.setdefault(task.id, {title: task.id})
+        event_id = ids.setdefault(title, next(task_ids))
+        self._event_ids.update({(host, task.id): event_id for host in hosts})
+        return event_id
+
+    def event_id(self, task: Task, host: str) -> int:
+        """Return the ``task_id`` for the events of a task that a host runs."""
+        return self._event_ids.get((host, task.id), task.id)
 
     def _trace_flush(self, host: str) -> None:
         self.run.publish(Traced(message=f"META: triggered running handlers for {host}"))

@@ -31,6 +31,7 @@ class Strategy(ABC):
     def __init__(self, play: PlayState) -> None:
         self.play = play
         self.run = play.run
+        self._started_tasks: set[int] = set()
 
     @abstractmethod
     def run_batch(self) -> None:
@@ -94,7 +95,7 @@ class Strategy(ABC):
         _count(self.run.tally(host), outcome, rescued)
         self.run.publish(
             HostFinished(
-                task_id=step.task.id,
+                task_id=self.play.event_id(step.task, host),
                 host=host,
                 status=outcome.status,
                 result=outcome.shown,
@@ -187,17 +188,22 @@ class Strategy(ABC):
         return answer in ("y", "c")
 
     def publish_start(self, step: Step, host: str, hosts: Sequence[str] = ()) -> None:
-        """Publish that a task begins, on these hosts if they are known."""
+        """Publish that a task begins, on these hosts. If they are unknown, do so only once."""
         task = step.task
         if task.action == "meta":
             return
+        title = self._title(step, host)
+        task_id = self.play.set_title(task, title, hosts or [host])
+        if not hosts and task_id in self._started_tasks:
+            return
+        self._started_tasks.add(task_id)
         no_log = task.settings.no_log
         # A template may have a different value for each host, so it counts as true.
         no_log = self.run.options.no_log if no_log is None else no_log is not False
         self.run.publish(
             TaskStarted(
-                task_id=task.id,
-                path=self._title(step, host),
+                task_id=task_id,
+                path=title,
                 module=self._module(step, host),
                 handler=step.handler,
                 hosts=hosts,
@@ -220,9 +226,8 @@ class Strategy(ABC):
             for included in outcome.included:
                 hosts.setdefault((included.source, included.label), []).append(host)
         for (source, label), names in hosts.items():
-            self.run.publish(
-                Included(task_id=step.task.id, source=source, hosts=names, label=label)
-            )
+            task_id = self.play.event_id(step.task, names[0])
+            self.run.publish(Included(task_id=task_id, source=source, hosts=names, label=label))
 
     def runs_once(self, step: Step, host: str) -> bool:
         """Return whether the first host runs a task on behalf of all hosts."""

@@ -23,7 +23,6 @@ class Free(Strategy):
         super().__init__(play)
         self._running: dict[Future[Outcome], tuple[str, Step]] = {}
         self._throttled: list[str] = []
-        self._started_tasks: set[int] = set()
         self._confirmed_tasks: dict[int, bool] = {}
 
     def execute(self, host: str, step: Step) -> Outcome:
@@ -64,9 +63,7 @@ class Free(Strategy):
         if step is None:
             self.remove_if_failed(host)
             return
-        if step.task.id not in self._started_tasks:
-            self._started_tasks.add(step.task.id)
-            self.publish_start(step, host)
+        self.publish_start(step, host)
         limit = self.throttle(step, host)
         if limit and sum(other.task is step.task for _, other in self._running.values()) >= limit:
             self._throttled.append(host)

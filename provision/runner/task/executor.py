@@ -167,7 +167,7 @@ class TaskExecutor:
         self._record_effects(result, scope)
         self._run.publish(
             ItemFinished(
-                task_id=self.task.id,
+                task_id=self.play.event_id(self.task, self.host),
                 host=self.host,
                 label=label,
                 status=results.status_of(result),
@@ -230,7 +230,7 @@ class TaskExecutor:
                 break
             self._run.publish(
                 Retrying(
-                    task_id=task.id,
+                    task_id=self.play.event_id(task, self.host),
                     host=self.host,
                     attempts=number,
                     retries=retries + 1,  # with the first attempt, as in Ansible

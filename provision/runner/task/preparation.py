@@ -179,7 +179,8 @@ class TaskPreparation:
 
     def _publish_output(self, text: str) -> None:
         text = self.censor.text(text)
-        self._run.publish(Output(task_id=self.task.id, host=self._host, text=text))
+        task_id = self._play.event_id(self.task, self._host)
+        self._run.publish(Output(task_id=task_id, host=self._host, text=text))
 
 
 class Delegate(NamedTuple):

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from provision.report.record import Recorder
 from tests.unit.runner.harness import Project
 
 
@@ -65,3 +68,23 @@ def test_include_vars_reads_subfolders_last(project: Project) -> None:
     project.write("vars/all/production/vars.yml", "stage: production")
     run = project.tasks("- include_vars: {dir: all}\n- debug: {msg: '{{ stage }}'}", "a")
     assert run.messages("a") == ["production"]
+
+
+@pytest.mark.parametrize("strategy", ["linear", "free"])
+@pytest.mark.parametrize(
+    "include", ["include_tasks: roles/r/tasks/main.yml", "include_role: {name: r}"]
+)
+def test_reports_name_each_item_of_a_looped_include(
+    project: Project, strategy: str, include: str
+) -> None:
+    project.write(
+        "roles/r/tasks/main.yml", "- {name: 'Add {{ item }}', ping: , changed_when: item == 2}"
+    )
+    recorder = Recorder()
+    for event in project.tasks(f"- {{{include}, loop: [1, 2]}}", "web", strategy=strategy).events:
+        recorder(event)
+    _, *tasks = recorder.plays[0].tasks.values()
+    assert {task.path[-5:]: [o.status.value for o in task.outcomes] for task in tasks} == {
+        "Add 1": ["ok", "ok"],
+        "Add 2": ["changed", "changed"],
+    }
