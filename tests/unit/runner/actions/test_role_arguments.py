@@ -113,5 +113,9 @@ def test_an_empty_string_in_a_list_with_choices_only_warns(value, is_accepted) -
         "provided_arguments": {"a": value},
         "validate_args_context": None,
     }
-    result = validate_argument_spec.run(Mock(args=args, scope={}))
+    context = Mock(args=args, scope={})
+    context.run.options.as_ansible = True
+    assert validate_argument_spec.run(context)["failed"]
+    context.run.options.as_ansible = False
+    result = validate_argument_spec.run(context)
     assert ("warnings" in result, "failed" in result) == (is_accepted, not is_accepted)
