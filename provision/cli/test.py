@@ -108,14 +108,14 @@ def command(
     ROLE is a role's folder. PLAY_OPTIONS are options of `provision play`, such as --tags.
 
     SCENARIO is a Molecule scenario's folder. It runs with its own steps and checks, on one plain
-    node per platform. In the checkout of a role or collection, the default is molecule/default.
+    node per host. In the checkout of a role or collection, the default is molecule/default.
 
-    The exit code is 2 if a task or a test fails, 3 if the only fault is that the second run changes
-    something, and 4 if the playbook is not valid.
+    The exit code is 2 if a task or a test fails or all tests are skipped, 3 if the only fault is
+    that the second run changes something, and 4 if the playbook is not valid.
     """
     import tempfile
 
-    from provision.cli.ansible_cfg import read_settings
+    from provision.cli.ansible_cfg import AS_ANSIBLE, read_settings
     from provision.cli.testing import inputs, runners, scenario_options
     from provision.cli.testing.commands import ClusterCommands
     from provision.machines.places import PENDING_HANDLERS_FILE, cluster_folder
@@ -139,6 +139,7 @@ def command(
         scratch = Path(ctx.with_resource(tempfile.TemporaryDirectory(prefix="provision-test-")))
         codenames = [release(name) for name in releases or filter(None, [creating["release"]])]
         scenario = Scenario(path, scratch, codenames, groups)
+        scenario.variables[AS_ANSIBLE] = "1"
         playing = scenario_options.for_play(given, scenario, arguments)
         scenario_options.select_tests(scenario, tests, no_tests=no_tests)
         kept = replace(given, named=on) if on else None
@@ -199,12 +200,8 @@ def command(
         )
         for note in notes:
             click.echo(clean(f"note: {note}"), err=True)
-        if scenario:
-            sequence.run(trial, scenario)
-        else:
-            stages.run(trial)
-    remark = ", but no check has verified it" if scenario and not scenario.has_checks else ""
-    passed = f"{trial.title or 'the test'} passed{remark}; the reports are in {folder}"
+        summary = sequence.run(trial, scenario) if scenario else stages.run(trial)
+    passed = f"{trial.title or 'the test'} {summary}; the reports are in {folder}"
     click.secho(clean(passed), fg="green", bold=True)
 
 

@@ -1,5 +1,5 @@
 """Test a playbook, a role or a Molecule scenario on nodes, for `provision test`.
 
 ``checkout`` and ``discovery`` find what a test needs, and ``stages`` or ``molecule`` run it.
-``tools`` describes the runner and the commands that the caller provides.
+``verdict`` counts its checks, and ``tools`` describes what the caller provides.
 """

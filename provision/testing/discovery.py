@@ -32,7 +32,7 @@ def find_tests(
         UsageError: a given path contains no tests.
     """
     for path in given:
-        if not (Path(path.partition("::")[0]).is_file() or _test_files(Path(path))):
+        if not (Path(path.partition("::")[0]).is_file() or files_in(Path(path))):
             raise UsageError(
                 f"there are no tests in {path}",
                 hint="name a Python file, or a folder with files such as test_web.py",
@@ -41,12 +41,12 @@ def find_tests(
         return given
     if subject is not None and subject.is_dir():
         folder = subject / "tests"
-        files = _test_files(folder)
+        files = files_in(folder)
         of_modules = [file for file in files if file.relative_to(folder).parts[0] in _OF_MODULES]
         selected = sorted({*files} - {*of_modules} | {*_for_nodes(of_modules, folder, note)})
         return [folder] if files and selected == files else selected
     for folder in dict.fromkeys([(subject or Path()).parent / "tests", Path("tests")]):
-        files = _test_files(folder)
+        files = files_in(folder)
         selected = _for_nodes(files, folder, note)
         if others := [str(file) for file in files if file not in selected]:
             note(
@@ -82,5 +82,5 @@ def _for_nodes(files: list[Path], folder: Path, note: Callable[[str], object]) -
     return files
 
 
-def _test_files(folder: Path) -> list[Path]:
+def files_in(folder: Path) -> list[Path]:
     return sorted({*folder.rglob("test_*.py"), *folder.rglob("*_test.py")})

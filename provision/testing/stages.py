@@ -22,10 +22,12 @@ from provision.errors import DataError, Location, ProvisionError
 from provision.inventory.vault import Vault
 from provision.report.ci_reports import junit_xml
 from provision.report.files import prepare, write_file
-from provision.report.record import CheckRecord, CommandRecord, Recorder, TaskRecord
+from provision.report.record import CheckRecord, CommandRecord, Recorder
 from provision.runner.events import Status
 from provision.testing.checkout import Checkout, requirement_files
+from provision.testing.discovery import files_in
 from provision.testing.tools import Commands, Runner, show
+from provision.testing.verdict import NO_WORK, Checks, PlaybookRun, tasks_of
 
 CODE_QUALITY = "code-quality.json"
 _REPORTS = ("play.xml", "idempotence.xml", "verify.xml", CODE_QUALITY, "test.html")
@@ -33,7 +35,6 @@ _SCENARIO_REPORT = re.compile(r"(play|idempotence|verify)-\d|step-[a-z_]+(-\d)?"
 _SKIPPED_TAGS = ("molecule-notest", "notest")
 _SKIPPED_TAG = re.compile(rf"(?<![\w-])({'|'.join(_SKIPPED_TAGS)})(?![\w-])".encode())
 _NO_TASKS = re.compile(r"\..*|node_modules|site-packages|proc|sys")
-_NO_WORK = ("gather_facts", "include_role", "include_tasks", "meta")
 
 EXIT_FAILED = 2
 _EXIT_CHANGED = 3
@@ -58,6 +59,7 @@ class Trial:
         playbooks: the files or the role's folder among the arguments.
         skipped_tags: the tags that ansible.cfg skips, unless the arguments name others.
         runs_notest: whether tasks tagged ``notest`` or ``molecule-notest`` run.
+        has_default_tags: whether Molecule's tags skip tasks at all.
     """
 
     commands: Commands
@@ -76,6 +78,7 @@ class Trial:
     playbooks: Sequence[Path] = ()
     skipped_tags: Sequence[str] = ()
     runs_notest: bool = False
+    has_default_tags: bool = True
 
     @property
     def is_plain(self) -> bool:
@@ -100,8 +103,8 @@ def own_folder(reports: Path, cluster: str) -> Iterator[Path]:
         yield reports
 
 
-def run(trial: Trial) -> None:
-    """Run all stages. This changes the environment of the process.
+def run(trial: Trial) -> str:
+    """Run all stages, and return what has passed. This changes the environment of the process.
 
     Raises:
         ProvisionError: a stage has failed.
@@ -126,13 +129,18 @@ def run(trial: Trial) -> None:
 
         changes: list[str] = []
         if arguments:
-            play(trial, [*sources, *arguments], record.add_run(), cluster.declaration.names)
+            play(trial, [*sources, *arguments], PlaybookRun(record), cluster.declaration.names)
             if not trial.has_inventory:
                 sources += _stay_root(cluster, Path(folder, "become.yml"))
         if arguments and trial.runs_twice:
-            changes = play_again(trial, [*sources, *arguments], record.add_run())
+            changes = play_again(trial, [*sources, *arguments], PlaybookRun(record))
         # The tests also run after a change, so that one run shows both kinds of mistakes.
-        conclude(trial, changes, _verify(trial, record))
+        failed = _verify(trial, record)
+        checks, own_checks = Checks(), Checks()
+        checks.add_tests(record.checks)
+        own_checks.add_tests(_own_tests(trial, record.checks))
+        conclude(trial, changes, failed, own_checks.problem())
+        return checks.summary()
 
 
 @contextmanager
@@ -213,7 +221,8 @@ def write_playbook(role: Path, folder: Path) -> Path:
 
 
 def _skipping(trial: Trial, *tags: str) -> list[str]:
-    skipped = [*trial.skipped_tags, *(() if trial.runs_notest else _SKIPPED_TAGS), *tags]
+    defaults = [*(() if trial.runs_notest else _SKIPPED_TAGS), *tags]
+    skipped = [*trial.skipped_tags, *(defaults if trial.has_default_tags else ())]
     return [f"--skip-tags={','.join(skipped)}"] if skipped else []
 
 
@@ -223,7 +232,7 @@ def _mentions_skipped_tags(trial: Trial, record: CommandRecord) -> bool:
     Neither runner reports the tasks that tags leave out, so this searches the YAML files around
     the playbooks and around the tasks that ran.
     """
-    places = [Location.parse(task.location) for run in record.runs for task in _tasks(run)]
+    places = [Location.parse(task.location) for run in record.runs for task in tasks_of(run)]
     paths = [*trial.playbooks, *(Path(place.file) for place in places if place)]
     folders = {path if path.is_dir() else path.parent for path in paths}
     for folder, subfolders, names in chain.from_iterable(map(os.walk, {Path(), *folders})):
@@ -238,7 +247,7 @@ def _mentions_skipped_tags(trial: Trial, record: CommandRecord) -> bool:
 def play(
     trial: Trial,
     arguments: Sequence[str],
-    recorder: Recorder,
+    recorder: PlaybookRun,
     nodes: Sequence[str] | None,
     junit: str = "play.xml",
 ) -> None:
@@ -253,13 +262,13 @@ def play(
     elif nodes is None and code == _EXIT_NO_HOSTS:
         return
     require_success(code, f"{trial.title} failed", recorder)
-    tasks = [t for t in _tasks(recorder) if any(o.host in (nodes or ()) for o in t.outcomes)]
-    work = [t for t in tasks if t.module not in _NO_WORK and not t.path.endswith("Gathering Facts")]
+    tasks = [t for t in tasks_of(recorder) if any(o.host in (nodes or ()) for o in t.outcomes)]
+    work = [t for t in tasks if t.module not in NO_WORK]
     if work and all(o.status is Status.SKIPPED for task in work for o in task.outcomes):
         show(f"warning: {trial.title} has skipped every task")
     # ansible-playbook counts a run that has tested nothing as a success.
     if trial.needs_nodes and nodes and not work:
-        raise _failure(
+        raise failure(
             f"{trial.title} ran no task on a node",
             EXIT_FAILED,
             "check the tags, and that each role's name leads to a folder with tasks/main.yml"
@@ -269,7 +278,7 @@ def play(
 
 
 def play_again(
-    trial: Trial, arguments: Sequence[str], recorder: Recorder, junit: str = "idempotence.xml"
+    trial: Trial, arguments: Sequence[str], recorder: PlaybookRun, junit: str = "idempotence.xml"
 ) -> list[str]:
     """Run the playbook for the second time, and return a line per task that changed something."""
     trial.commands.announce(f"Running {trial.title} again, which must change nothing")
@@ -277,10 +286,10 @@ def play_again(
         [*_skipping(trial, "molecule-idempotence-notest"), *arguments], recorder
     )
     if not code:  # For the reports, each change is a failure.
-        for task in _tasks(recorder):
+        for task in tasks_of(recorder):
             task.outcomes = [
-                replace(outcome, status=Status.FAILED, message=_NOT_IDEMPOTENT)
-                if outcome.status is Status.CHANGED
+                replace(outcome, status=Status.FAILED, message=_NOT_IDEMPOTENT, ignored=False)
+                if outcome.status is Status.CHANGED or outcome in recorder.ignored_changes
                 else outcome
                 for outcome in task.outcomes
             ]
@@ -294,27 +303,23 @@ def play_again(
 def _annotate(trial: Trial, recorder: Recorder) -> None:
     """Show the lines of failed tasks to the CI system, as `provision play` does for its own."""
     with report.problems(trial.reports / CODE_QUALITY) as problems:
-        for task in _tasks(recorder):
+        for task in tasks_of(recorder):
             for outcome in (outcome for outcome in task.outcomes if outcome.failed):
                 message = f"{outcome.host}: {outcome.message}"
                 problems.add_error(ProvisionError(message, at=Location.parse(task.location)))
 
 
-def _tasks(recorder: Recorder) -> Iterator[TaskRecord]:
-    return (task for played in recorder.plays for task in played.tasks.values())
-
-
 def _failed_tasks(recorder: Recorder) -> list[str]:
     """Return a line for each task that failed, with its place and its nodes."""
     lines = []
-    for task in _tasks(recorder):
+    for task in tasks_of(recorder):
         if hosts := sorted({outcome.host for outcome in task.outcomes if outcome.failed}):
             place = task.location.removeprefix(f"{Path.cwd()}{os.sep}")
             lines.append(f"  {task.path or task.module} ({place}) on {grouping.names(hosts)}")
     return lines
 
 
-def _failure(message: str, exit_code: int, hint: str | None = None) -> ProvisionError:
+def failure(message: str, exit_code: int, hint: str | None = None) -> ProvisionError:
     error = ProvisionError(message, hint=hint)
     error.exit_code = exit_code
     return error
@@ -322,7 +327,7 @@ def _failure(message: str, exit_code: int, hint: str | None = None) -> Provision
 
 def require_success(code: int, message: str, recorder: Recorder | None = None) -> None:
     if code:
-        raise _failure("\n".join([message, *_failed_tasks(recorder or Recorder())]), code)
+        raise failure("\n".join([message, *_failed_tasks(recorder or Recorder())]), code)
 
 
 def _verify(trial: Trial, record: CommandRecord) -> list[CheckRecord]:
@@ -343,7 +348,19 @@ def _verify(trial: Trial, record: CommandRecord) -> list[CheckRecord]:
     return failed
 
 
-def conclude(trial: Trial, changes: Sequence[str], failed: Sequence[CheckRecord]) -> None:
+def _own_tests(trial: Trial, checks: Sequence[CheckRecord]) -> list[CheckRecord]:
+    paths = [Path(str(test).partition("::")[0]) for test in trial.tests]
+    areas = {file.stem.removeprefix("test_") for path in paths for file in (path, *files_in(path))}
+    return [check for check in checks if trial.is_plain or check.area in areas]
+
+
+def conclude(
+    trial: Trial,
+    changes: Sequence[str],
+    failed: Sequence[CheckRecord],
+    unverified: str | None = None,
+) -> None:
+    """Raise an error with all faults of a test. ``unverified`` says why no check has run."""
     lines, hint = [], None
     if changes:
         lines += [f"{trial.title} is not idempotent; the second run changed:", *changes]
@@ -355,5 +372,10 @@ def conclude(trial: Trial, changes: Sequence[str], failed: Sequence[CheckRecord]
         lines.append("these tests failed:")
     for name, nodes in nodes_by_check.items():
         lines.append(f"  {name} on {grouping.names(nodes)}" if all(nodes) else f"  {name}")
+    if unverified:
+        lines.append(f"{trial.title or 'the test'} has verified nothing: {unverified}")
+        hint = "correct the hosts, conditions or tags of the checks, or use --no-tests"
     if lines:
-        raise _failure("\n".join(lines), EXIT_FAILED if failed else _EXIT_CHANGED, hint)
+        raise failure(
+            "\n".join(lines), EXIT_FAILED if failed or unverified else _EXIT_CHANGED, hint
+        )

@@ -12,8 +12,9 @@ from typing import Any, Protocol
 
 from provision.cluster.cluster import Cluster
 from provision.machines.store import ClusterStore
-from provision.report.record import CommandRecord, Recorder
+from provision.report.record import CommandRecord
 from provision.terminal import clean
+from provision.testing.verdict import PlaybookRun
 
 
 class AnsibleConfig(Protocol):
@@ -54,7 +55,7 @@ class Runner(Protocol):
     def check(self, arguments: Sequence[str]) -> int:
         """Check the syntax, and print only what is wrong."""
 
-    def play(self, arguments: Sequence[str], recorder: Recorder) -> int:
+    def play(self, arguments: Sequence[str], recorder: PlaybookRun) -> int:
         """Run the playbooks, and record the result of each task."""
 
 
@@ -70,7 +71,7 @@ class RunnerIn:
         with environment(self.folder, self.variables):
             return self.runner.check(arguments)
 
-    def play(self, arguments: Sequence[str], recorder: Recorder) -> int:
+    def play(self, arguments: Sequence[str], recorder: PlaybookRun) -> int:
         with environment(self.folder, self.variables):
             return self.runner.play(arguments, recorder)
 

@@ -18,6 +18,7 @@ REQUIREMENTS = (
     "ansible>=12,<13",  # the collections
     "ansible-lint>=25",
     "mitogen>=0.3.30",
+    "molecule>=26,<27",
     "passlib",
     "jmespath",
     "netaddr",

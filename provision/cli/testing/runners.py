@@ -5,17 +5,15 @@ from __future__ import annotations
 import io
 import json
 import os
-import re
 import shutil
 import sys
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import redirect_stdout
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree as ET
 
 import click
 
@@ -25,11 +23,13 @@ from provision.cli.ansible_cfg import read_settings
 from provision.cli.context import Settings
 from provision.errors import EXIT_ABORTED, UsageError
 from provision.inventory.vault import Vault
-from provision.report.record import Outcome, PlayRecord, Recorder, TaskRecord
+from provision.report.record import Outcome, PlayRecord, TaskRecord
 from provision.runner.events import Status
 from provision.testing.tools import Runner
+from provision.testing.verdict import PlaybookRun
 
 ANSIBLE = "ansible-playbook"
+_CALLBACK = Path(__file__).with_name("ansible-callback")
 
 
 def named(name: str, common: Settings, code_quality: Path) -> Runner:
@@ -55,9 +55,9 @@ class OwnRunner:
 
     def check(self, arguments: Sequence[str]) -> int:
         with redirect_stdout(io.StringIO()):  # Errors and warnings are on stderr.
-            return self.play(["--syntax-check", *arguments], Recorder())
+            return self.play(["--syntax-check", *arguments], PlaybookRun())
 
-    def play(self, arguments: Sequence[str], recorder: Recorder) -> int:
+    def play(self, arguments: Sequence[str], recorder: PlaybookRun) -> int:
         common = replace(self.common, record=None, subscribers=[recorder])
         common.workspace = self.common.workspace
         return invoke(common, play.command, [f"--code-quality={self.code_quality}", *arguments])
@@ -65,7 +65,7 @@ class OwnRunner:
 
 @dataclass(frozen=True, slots=True)
 class AnsibleRunner:
-    """Runs ansible-playbook, and reads the results from the report of its callback ``junit``."""
+    """Runs ansible-playbook, and gets the results from a callback plugin."""
 
     common: Settings
 
@@ -90,28 +90,18 @@ class AnsibleRunner:
                 click.echo(output.read(), err=True, nl=False)
         return code
 
-    def play(self, arguments: Sequence[str], recorder: Recorder) -> int:
+    def play(self, arguments: Sequence[str], recorder: PlaybookRun) -> int:
         configured = read_settings(os.environ, warn=False)
-        callbacks = [*configured.get("callbacks_enabled", ()), "ansible.builtin.junit"]
-        with tempfile.TemporaryDirectory(prefix="provision-test-") as folder:
+        folders = (*configured.plugins("callback_plugins", "callback"), _CALLBACK)
+        with tempfile.NamedTemporaryFile("r", prefix="provision-test-") as results:
             code = self._run(
                 ["-v"] * self.common.verbosity + list(arguments),
                 {
-                    "ANSIBLE_CALLBACKS_ENABLED": ",".join(callbacks),
-                    "JUNIT_OUTPUT_DIR": folder,
-                    "JUNIT_HIDE_TASK_ARGUMENTS": "true",
-                    "JUNIT_FAIL_ON_CHANGE": "false",
-                    "JUNIT_FAIL_ON_IGNORE": "false",
-                    "JUNIT_INCLUDE_SETUP_TASKS_IN_REPORT": "true",
-                    "JUNIT_TASK_CLASS": "false",
-                    "JUNIT_TASK_RELATIVE_PATH": "",
-                    "JUNIT_TEST_CASE_PREFIX": "",
+                    "ANSIBLE_CALLBACK_PLUGINS": os.pathsep.join(map(str, folders)),
+                    "_PROVISION_RESULTS": results.name,
                 },
             )
-            for report in sorted(Path(folder).glob("*.xml")):
-                # Only ansible-playbook writes to this private folder.
-                suites = ET.parse(report).iter("testsuite")  # nosec B314
-                recorder.plays += [_play(suite, is_rescued=not code) for suite in suites]
+            _record(map(json.loads, results), recorder, is_rescued=not code)
         return code
 
     def _run(self, arguments: Sequence[str], variables: Mapping[str, str], **streams: Any) -> int:
@@ -133,24 +123,23 @@ class AnsibleRunner:
         return code if code >= 0 else 1
 
 
-def _play(suite: ET.Element, *, is_rescued: bool) -> PlayRecord:
-    """Return the tasks of a JUnit suite. The report does not say which failures were rescued."""
-    played = PlayRecord(suite.get("name", ""), time.time())
+def _record(entries: Iterable[dict[str, Any]], run: PlaybookRun, *, is_rescued: bool) -> None:
+    """Record what the callback plugin has written. It cannot tell which failures were rescued."""
     numbers: dict[tuple[str, str], int] = {}
-    for case in suite.iter("testcase"):
-        match = re.fullmatch(r"\[(.+?)\] (.*)", case.get("name", ""), re.DOTALL)
-        if match is None or match[1] == "include":
-            continue
-        name, location = match[2], case.get("classname", "")
-        number = numbers.setdefault((name, location), len(numbers))
-        task = played.tasks.setdefault(number, TaskRecord(name, "", played.began, location))
-        outcome = Outcome(match[1], Status.OK, time.time(), float(case.get("time", "0")))
-        if failures := [*case.iter("failure"), *case.iter("error")]:
-            outcome.status, outcome.rescued = Status.FAILED, is_rescued
-            outcome.message = failures[0].get("message", "")
-        elif case.find("skipped") is not None:
-            outcome.status = Status.SKIPPED
-        elif json.loads(case.findtext("system-out") or "{}").get("changed"):
-            outcome.status = Status.CHANGED
-        task.outcomes.append(outcome)
-    return played
+    for entry in entries:
+        if "playbook" in entry:
+            run.plays.append(PlayRecord(entry["playbook"], time.time()))
+        elif "unmatched" in entry:
+            run.unmatched.append(entry["unmatched"])
+        else:
+            outcome = Outcome(status=Status[entry["status"]], **entry["outcome"])
+            outcome.rescued = is_rescued and outcome.failed
+            began = outcome.ended - outcome.duration
+            task = TaskRecord(entry["name"], entry["module"], began, entry["location"])
+            number = numbers.setdefault((task.path, task.location), len(numbers))
+            run.plays[-1].began = min(run.plays[-1].began, began)
+            run.plays[-1].tasks.setdefault(number, task).outcomes.append(outcome)
+            if outcome.ignored and entry["changed"]:
+                run.ignored_changes.append(outcome)
+            if entry["has_condition"]:
+                run.conditions.add(task.location)

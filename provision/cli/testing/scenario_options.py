@@ -73,7 +73,7 @@ def unused_scenarios(folder: Path) -> list[str]:
 
 
 def for_play(common: Settings, scenario: Scenario, arguments: Sequence[str]) -> dict[str, Any]:
-    """Return the values of the user's options of `provision play`, and check the scenario's.
+    """Return the values of the user's options of `provision play`, and apply the scenario's.
 
     Raises:
         UsageError: a playbook follows the scenario, or the scenario's options lead to other hosts.
@@ -89,6 +89,9 @@ def for_play(common: Settings, scenario: Scenario, arguments: Sequence[str]) -> 
     command = click.get_current_context().command
     with environment(scenario.folder, scenario.variables), click.Context(command, obj=common):
         own = inputs.play_options(common, [first, *scenario.arguments])
+        scenario.use_inventories(own.pop("sources"), common.passwords.vault)
+        if not scenario.platforms and own["connection"] == "local":
+            del own["connection"]
         try:
             inputs.refuse_other_machines(common, own, {"extra_vars": (), "servers": ()})
         except UsageError as error:
@@ -101,10 +104,13 @@ def select_tests(scenario: Scenario, tests: Sequence[str], *, no_tests: bool) ->
     """Replace the scenario's verification as --tests and --no-tests say."""
     if tests or no_tests:
         scenario.steps = [s for s in scenario.steps if s.name not in ("verify", "testinfra")]
+    else:
+        scenario.require_verifier()
     if tests:
         files = [Path(test).absolute() for test in find_tests(None, tests)]
-        has_cleanup = any(step.name == "cleanup" for step in scenario.steps[-1:])
-        scenario.steps.insert(len(scenario.steps) - has_cleanup, Step("testinfra", files))
+        scenario.steps.insert(
+            len(scenario.steps) - len(scenario.teardown), Step("testinfra", files)
+        )
 
 
 def for_up(scenario: Scenario, given: Mapping[str, Any], kept: Settings | None) -> dict[str, Any]:
@@ -124,6 +130,8 @@ def for_up(scenario: Scenario, given: Mapping[str, Any], kept: Settings | None) 
             f"{needed}, one per platform, and not {given['nodes']}",
             hint="omit --nodes, and run the test once for each --release",
         )
+    if not platforms:
+        return options
     if kept and ClusterStore(kept.workspace, kept.cluster).state_file.exists():
         systems = list(Cluster.open(kept.workspace, kept.cluster).declaration.names)
         if len(systems) < len(platforms):
@@ -138,6 +146,7 @@ def for_up(scenario: Scenario, given: Mapping[str, Any], kept: Settings | None) 
         options |= {"nodes": len(platforms), "release": releases[0]}
         options["node_releases"] = [f"{number}={name}" for number, name in enumerate(releases, 1)]
         systems = [f"Debian {RELEASES[name]} ({name})" for name in releases]
+    scenario.stand_ins = dict(zip((p.name for p in platforms), systems, strict=False))
     scenario.notes[:0] = [
         f"{system} stands for platform {p.name}" + (f" ({p.image})" if p.image else "")
         for p, system in zip(platforms, systems, strict=False)

@@ -39,11 +39,12 @@ class Config:
         return self.typed(key, value, default)
 
     def mapping(self, *keys: str) -> dict[str, Any]:
-        """Return the merged settings of one meaning, which Molecule's versions name differently."""
-        return merged(*(self.get(key, dict[str, Any]()) for key in keys))
+        """Return the first of these settings that is set. Molecule prefers a setting's old name."""
+        return next(filter(None, (self.get(key, dict[str, Any]()) for key in keys)), {})
 
     def words(self, *keys: str) -> list[str]:
-        return [str(word) for key in keys for word in self.get(key, list[Any]())]
+        lists = (self.get(key, list[Any]()) for key in keys)
+        return [*map(str, next(filter(None, lists), ()))]
 
     def typed(self, name: str, value: Any, default: T) -> T:
         if value is None:

@@ -16,6 +16,7 @@ _OTHER_SYSTEM = re.compile(
     r"(alma|arch|amazon|enterprise|oracle)-?linux|\b(alma|amazon|arch|el|ubi)\d*\b"
 )
 _HONORED = ("name", "hostname", "image", "box", "groups", "children", "pre_build_image")
+_IMAGE_VARIABLES = ("container_image", "molecule_image", "image")
 _FOR_SYSTEMD = (
     "cgroupns", "cgroupns_mode", "override_command", "privileged", "pull", "stop_signal",
     "systemd", "tty",
@@ -24,6 +25,12 @@ _FOR_SYSTEMD = (
 _SYSTEMD_VALUE = re.compile(
     r"(/sys/fs/cgroup|/run|/run/lock|/tmp)(:.*)?|\S*/(init|systemd)|SYS_ADMIN|NET_ADMIN"
 )
+_CONTAINER_DRIVERS = ("containers", "default", "delegated", "docker", "podman")
+_BASE_IMAGE = re.compile(r"([^/]*[.:][^/]*/)?(.*library/)?(debian|ubuntu)([:@][^/]*)?")
+_ONLY_ON_SERVERS = ("cron", "cron-daemon-common", "locales", "logrotate")
+_NOT_IN_BASE_IMAGES = (
+    "busybox-static", "curl", "iptables", "iputils-ping", "kmod", "less", "lsb-release", "xz-utils",
+)  # fmt: skip
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,13 +78,28 @@ def select(config: Config, releases: Sequence[str], notes: list[str]) -> list[Pl
     return platforms
 
 
+def of_host(name: str, variables: Mapping[str, Any], release: str | None) -> Platform:
+    """Return the platform for a host of an inventory, whose variables may name an image."""
+    entry = {"name": name, "image": next(filter(None, map(variables.get, _IMAGE_VARIABLES)), "")}
+    return Platform(name, release or _release(entry), (), (), entry)
+
+
+def missing_packages(config: Config, platform: Platform) -> list[str]:
+    """Return the packages of a container node that the platform's image is assumed to lack."""
+    settings = platform.settings
+    if not settings.get("image") or config.get("driver.name", "default") not in _CONTAINER_DRIVERS:
+        return []
+    is_base = _BASE_IMAGE.fullmatch(platform.image)
+    packages = _ONLY_ON_SERVERS + (_NOT_IN_BASE_IMAGES if is_base else ())
+    dockerfile = config.file.parent / str(settings.get("dockerfile") or "Dockerfile.j2")
+    added = []
+    if dockerfile.is_file() and not settings.get("pre_build_image"):
+        added = re.findall(r"#.*|[\w/.-]+", dockerfile.read_text("utf-8", errors="replace"))
+    return [name for name in packages if name.removesuffix("-daemon-common") not in added]
+
+
 def _entries(config: Config) -> list[dict[str, Any]]:
     entries = config.get("platforms", list[Any]())
-    if not entries:
-        raise config.error(
-            "the scenario has no platforms, so there is no host for which a node could stand",
-            "add `platforms: [{name: instance}]`, or test its converge.yml with --plain",
-        )
     names = [str(entry.get("name") or "") if isinstance(entry, dict) else "" for entry in entries]
     for number, name in enumerate(names, 1):
         if not re.fullmatch(r"[\w-][\w.+@-]*", name) or name in names[number:]:

@@ -8,19 +8,24 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
 import yaml
 
 from provision.errors import did_you_mean
+from provision.inventory.vault import Vault
 from provision.testing.checkout import Checkout, requirement_files, yaml_files
-from provision.testing.molecule import config, platforms
+from provision.testing.molecule import config, platforms, playbooks
 from provision.testing.molecule.inventory import ScenarioInventory
 
 _SEQUENCE = ("prepare", "converge", "idempotence", "side_effect", "verify", "cleanup")
+_CONVERGING = ("converge", "idempotence", "check")
 _AUTOMATIC = ("dependency", "syntax", "create", "destroy")
+_VERIFIERS = ("ansible", "testinfra", "goss", "inspec")
 _IRRELEVANT = (
+    "ansible.executor.args.ansible_navigator", "dependency.options.ignore-certs",
     "driver.name", "log", "prerun", "provisioner.log", "provisioner.name", "role_name_check",
     "scenario.name", "dependency.options.force", "dependency.options.ignore-errors",
     *(f"scenario.{n}_sequence" for n in ("check", "cleanup", "converge", "create", "destroy")),
@@ -45,7 +50,11 @@ class Scenario:
 
     Attributes:
         notes: what the test does not honor.
-        arguments, pytest_arguments: the options of the runner and of testinfra.
+        platforms: the hosts that get a node. ``use_inventories`` completes them.
+        arguments, pytest_arguments: the options of the runner for converge, and of testinfra.
+        stand_ins: the system or existing node that stands for each platform, once it is chosen.
+        is_for_localhost: whether all plays of converge name only localhost.
+        replaces_skipped_tags: whether the scenario's tags are skipped instead of Molecule's.
         variables, verifier_variables: the environment of all steps, and more for `verify`.
 
     Raises:
@@ -56,9 +65,11 @@ class Scenario:
         self, folder: Path, scratch: Path, releases: Sequence[str] = (), groups: Sequence[str] = ()
     ) -> None:
         self.folder, self.scratch = folder.resolve(), scratch
+        self._releases = releases
         self.project = config.project_of(self.folder)
         self.checkout = Checkout.around(self.folder)
         self.notes: list[str] = []
+        self.stand_ins: dict[str, str] = {}
         self.variables = self._molecule_variables()
         self._config = settings = config.read(self.folder, os.environ | self.variables)
         self.platforms = platforms.select(settings, releases, self.notes)
@@ -67,6 +78,9 @@ class Scenario:
         )
         self.inventory.declare(groups)
         self._verifier = settings.get("verifier.name", "ansible")
+        if self._verifier not in _VERIFIERS:
+            hint = did_you_mean(self._verifier, _VERIFIERS) or "use ansible or testinfra"
+            raise settings.error(f"there is no verifier {self._verifier!r}", hint)
         self._tests = self.folder / settings.get("verifier.directory", "tests")
         self.variables |= {
             "MOLECULE_DEPENDENCY_NAME": settings.get("dependency.name", "galaxy"),
@@ -80,18 +94,23 @@ class Scenario:
         for name, value in (self.variables | self.verifier_variables).items():
             if not name or "=" in name or "\0" in name + value:
                 raise settings.error(f"env cannot set {name!r}", "write NAME: VALUE")
-        self.arguments = [
-            *_as_options(settings.mapping("provisioner.options")),
-            *settings.words("provisioner.ansible_args", "ansible.executor.args.ansible_playbook"),
-        ]
+        self._options = dict(settings.mapping("provisioner.options"))
+        if self._options.pop("inventory", None):
+            self.notes.append("as in Molecule, provisioner.options.inventory has no effect")
+        self.replaces_skipped_tags = "skip-tags" in self._options
+        self.arguments = self.arguments_of(Step("converge", ()))
         self.pytest_arguments = _as_options(settings.mapping("verifier.options"))
         self.steps = self._steps()
+        converging = [file for s in self.steps if s.name in _CONVERGING for file in s.files]
+        self.is_for_localhost = bool(converging) and all(
+            map(playbooks.is_for_localhost, converging)
+        )
+        self._lifecycle = {name: self._playbook(name) for name in ("create", "destroy")}
+        if settings.get("ansible.executor.backend", "") == "ansible-navigator":
+            self.notes.append("the playbooks run without ansible-navigator and its image")
         self.requirements = self._requirements()
         settings.ignore(*_IRRELEVANT)
-        if unused := [
-            *settings.unread(),
-            *(f.name for f in yaml_files(folder, "create", "destroy")),
-        ]:
+        if unused := [*settings.unread()]:
             self.notes.append(f"the test does not use the scenario's {', '.join(unused)}")
         resolved = settings.data | {"platforms": [entry.settings for entry in self.platforms]}
         (scratch / config.FILE).write_text(yaml.safe_dump(resolved), encoding="utf-8")
@@ -100,11 +119,54 @@ class Scenario:
     def has_checks(self) -> bool:
         return any(step.name in ("verify", "testinfra") for step in self.steps)
 
+    @property
+    def teardown(self) -> list[Step]:
+        """Return the last steps, which remove what the scenario has created outside of nodes."""
+        return [*takewhile(lambda s: s.name in ("cleanup", "destroy"), self.steps[::-1])][::-1]
+
+    @property
+    def untested_platforms(self) -> list[str]:
+        names = [str(entry["name"]) for entry in self._config.get("platforms", list[Any]())]
+        return [name for name in names if all(p.name != name for p in self.platforms)]
+
+    def arguments_of(self, step: Step) -> list[str]:
+        """Return the runner's options. As in Molecule, only converge's playbook gets `become`."""
+        options = {} if step.name in ("create", "destroy") else dict(self._options)
+        if step.name not in _CONVERGING and Step("converge", step.files) not in self.steps:
+            options.pop("become", None)
+        keys = ("provisioner.ansible_args", "ansible.executor.args.ansible_playbook")
+        return [*_as_options(options), *self._config.words(*keys)]
+
+    def use_inventories(self, sources: Sequence[str], vault: Vault | None) -> None:
+        """Complete the platforms and steps, given the values of --inventory in ``arguments``."""
+        self.inventory.add_sources(sources, self._releases, vault)
+        sequence = self._config.words("scenario.test_sequence") or _AUTOMATIC
+        create, destroy = (files if n in sequence else [] for n, files in self._lifecycle.items())
+        if self.platforms or not self.is_for_localhost:  # They would create and remove machines.
+            names = ", ".join(file.name for file in (*create, *destroy))
+            folder = self.scratch / "provision-create"
+            create, destroy = playbooks.inventory_part(create[0], folder) if create else [], []
+            if names:
+                rest = ", except for the tasks that write the inventory" if create else ""
+                self.notes.append(f"the test does not use the scenario's {names}{rest}")
+        steps = [Step("create", create), *self.steps, Step("destroy", destroy)]
+        self.steps = [step for step in steps if step.files]
+
+    def require_verifier(self) -> None:
+        """Raise DataError if the scenario has checks that provision cannot run."""
+        sequence = self._config.words("scenario.test_sequence") or _SEQUENCE
+        is_used = any(entry.startswith("verify") for entry in sequence)
+        is_supported = self._verifier in ("ansible", "testinfra")
+        if is_used and not is_supported and self._config.get("verifier.enabled", True):
+            raise self._config.error(
+                f"the verifier {self._verifier} is not supported",
+                "add --no-tests to run the other steps, or --tests PATH to use testinfra",
+            )
+
     def _molecule_variables(self) -> dict[str, str]:
         file = self.project / os.environ.get("MOLECULE_ENV_FILE", ".env.yml")
-        defaults = config.read_mapping(file) if file.is_file() else {}
         return _as_text(
-            {name: value for name, value in defaults.items() if str(name) not in os.environ}
+            (config.read_mapping(file) if file.is_file() else {})
             | {
                 "MOLECULE_DEBUG": False,
                 "MOLECULE_ENV_FILE": file,
@@ -158,15 +220,25 @@ class Scenario:
             if name not in known:
                 hint = did_you_mean(name, known) or f"use one of: {', '.join(known)}"
                 raise self._config.error(f"test_sequence has the unknown step {name!r}", hint)
-            files = [self._existing(word) for word in words]
+            earlier = [entry[0] for entry in entries[:number]]
+            if name == "idempotence" and "converge" not in earlier:
+                raise self._config.error(
+                    "test_sequence has idempotence before converge", "put converge first"
+                )
+            if name == "prepare" and earlier.count(name) >= max(earlier.count("create"), 1):
+                continue  # Molecule prepares a machine only once.
+            takes_files = name in ("side_effect", "verify")
+            if words and not takes_files:
+                self.notes.append(f"as in Molecule, the step {name} ignores {' '.join(words)}")
+            files = [self._existing(word) for word in words if takes_files]
             if name == "create" and ["create"] in entries[:number]:
                 self.notes.append(
                     "the nodes are created only once, although test_sequence repeats it"
                 )
             elif name == "verify":
                 steps.append(self._verification(files))
-            elif name in ("converge", "idempotence", "check"):
-                steps.append(Step(name, files or self._converge()))
+            elif name in _CONVERGING:
+                steps.append(Step(name, self._converge()))
             elif name in _SEQUENCE and not (name == "cleanup" and ["create"] in entries[number:]):
                 steps.append(Step(name, files or self._playbook(name)))
         if not any(step.files for step in steps):
@@ -179,13 +251,14 @@ class Scenario:
 
     def _playbook(self, step: str) -> list[Path]:
         driver = self.variables["MOLECULE_DRIVER_NAME"]
-        sections = ("ansible.playbooks", f"provisioner.playbooks.{driver}", "provisioner.playbooks")
+        sections = (f"provisioner.playbooks.{driver}", "provisioner.playbooks", "ansible.playbooks")
         names = [self._config.get(f"{section}.{step}", "") for section in sections]
         if not (name := next(filter(None, names), "")):
             return yaml_files(self.folder, step)[:1]
         if step == "converge" or (self.folder / name).exists():
             return [self._existing(name)]
-        self.notes.append(f"{step} does not run, because {name} does not exist")
+        if name != f"{step}.yml":
+            self.notes.append(f"{step} does not run, because {name} does not exist")
         return []
 
     def _existing(self, name: str) -> Path:

@@ -8,21 +8,23 @@ import shlex
 import sys
 import tempfile
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import pairwise, starmap
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
-from provision import processes
+from provision import grouping, processes
 from provision.errors import ProvisionError
 from provision.installed_ansible import installed_ansible
 from provision.report.record import CheckRecord, CommandRecord
 from provision.testing import stages
 from provision.testing.checkout import ansible_program
+from provision.testing.molecule.config import FILE
 from provision.testing.molecule.scenario import Scenario, Step
 from provision.testing.tools import RunnerIn, environment
+from provision.testing.verdict import Checks, PlaybookRun, tasks_of
 
 _REPORTS = {
     "converge": "play",
@@ -33,12 +35,14 @@ _REPORTS = {
 _OUTPUTS = ("--html=", "--json=", "--junit=")
 
 
-def run(trial: stages.Trial, scenario: Scenario) -> None:
-    """Run a scenario. The trial's arguments are only options.
+def run(trial: stages.Trial, scenario: Scenario) -> str:
+    """Run a scenario, and return what has passed on what. The trial's arguments are only options.
 
     Raises:
         ProvisionError: a step has failed.
     """
+    if scenario.replaces_skipped_tags:
+        trial = replace(trial, runs_notest=True, has_default_tags=False)
     with stages.reporting(trial) as record:
         with environment(scenario.folder, scenario.variables):
             configured = trial.commands.ansible_config()
@@ -46,21 +50,39 @@ def run(trial: stages.Trial, scenario: Scenario) -> None:
         paths = scenario.checkout.search_paths(scenario.scratch, installed, configured)
         steps = _Steps(trial, scenario, scenario.variables | paths, record)
         steps.check()
-        is_new = not trial.commands.store.state_file.exists()
-        cluster = trial.commands.create_cluster(trial.up_options)
-        scenario.inventory.connect(cluster, is_new=is_new, for_ansible=trial.uses_ansible)
+        if scenario.platforms:
+            is_new = not trial.commands.store.state_file.exists()
+            cluster = trial.commands.create_cluster(trial.up_options)
+            scenario.inventory.connect(
+                cluster,
+                is_new=is_new,
+                for_ansible=trial.uses_ansible,
+                has_own_image=bool(trial.up_options["image"]),
+            )
+        remaining = list(scenario.steps)
         try:
-            for step in scenario.steps:
-                steps.run(step)
+            while remaining:
+                steps.run(remaining.pop(0))
         except ProvisionError as error:
             if steps.changes:
                 error.message += "\n".join(["\nthe second run also changed:", *steps.changes])
-            # Cleanup removes what the scenario has created outside of the nodes.
-            if step.name != "cleanup" and scenario.steps[-1].name == "cleanup":
+            for step in (step for step in scenario.teardown if step in remaining):
                 with suppress(ProvisionError):
-                    steps.run(scenario.steps[-1])
+                    steps.run(step)
             raise
-        stages.conclude(trial, steps.changes, [c for c in record.checks if c.outcome == "failed"])
+        failed = [check for check in record.checks if check.outcome == "failed"]
+        stages.conclude(trial, steps.changes, failed, steps.checks.problem(steps.nodes))
+        return "; ".join([steps.checks.summary(), *_limits(scenario)])
+
+
+def _limits(scenario: Scenario) -> Iterator[str]:
+    """Yield how the nodes differ from the scenario's platforms."""
+    for system in dict.fromkeys(scenario.stand_ins.values()):
+        platforms = [p for p in scenario.platforms if scenario.stand_ins[p.name] == system]
+        images = dict.fromkeys(platform.image or platform.name for platform in platforms)
+        yield f"{system} was a stand-in for {grouping.names(images)}"
+    if untested := scenario.untested_platforms:
+        yield f"not tested: {grouping.names(untested)}"
 
 
 @dataclass
@@ -70,17 +92,30 @@ class _Steps:
     variables: dict[str, str]
     record: CommandRecord
     changes: list[str] = field(default_factory=list)
+    checks: Checks = field(default_factory=Checks)
     _runs: Counter[str] = field(default_factory=Counter)
+
+    @property
+    def nodes(self) -> list[str]:
+        """Return the platforms that converge is meant for."""
+        return [] if self.scenario.is_for_localhost else [p.name for p in self.scenario.platforms]
 
     def check(self) -> None:
         playing = [step for step in self.scenario.steps if step.name != "testinfra"]
         playbooks = [file for step in playing for file in step.files]
-        self.scenario.inventory.check(playbooks, self.trial.vault)
+        self._check_inventory(playbooks)
         # Later playbooks may use files that earlier ones create.
         for step in [step for step in playing if step.name == "converge"][:1]:
             stages.check_syntax(self._trial_of(step), self._arguments(step))
 
     def run(self, step: Step) -> None:
+        if step.name != "testinfra" and len(step.files) > 1:  # They must not share their facts.
+            for file in step.files:
+                self.run(Step(step.name, [file]))
+            return
+        if step.name != "destroy":  # It must be able to remove the hosts that `create` has added.
+            is_playbook = step.name != "testinfra"
+            self._check_inventory(step.files if is_playbook else [self.scenario.folder / FILE])
         name = _REPORTS.get(step.name, f"step-{step.name}")
         self._runs[name] += 1
         report = f"{name}-{self._runs[name]}".removesuffix("-1") + ".xml"
@@ -89,29 +124,41 @@ class _Steps:
             self._run_testinfra(trial, step.files, (trial.reports / report).absolute())
         elif step.name == "idempotence":
             if trial.runs_twice:
-                self.changes += stages.play_again(trial, arguments, self.record.add_run(), report)
-        else:
-            hosts = [p.name for p in self.scenario.platforms] if step.name == "converge" else None
-            stages.play(trial, arguments, recorder := self.record.add_run(), hosts, report)
-            has_run = any(task.outcomes for p in recorder.plays for task in p.tasks.values())
-            if step.name == "verify" and not has_run:
-                message = (
-                    f"{trial.title} has verified nothing; check its `hosts`, or use --no-tests"
+                self.changes += stages.play_again(
+                    trial, arguments, PlaybookRun(self.record), report
                 )
-                stages.require_success(stages.EXIT_FAILED, message)
+        else:
+            nodes = self.nodes if step.name == "converge" else None
+            stages.play(trial, arguments, run := PlaybookRun(self.record), nodes or None, report)
+            if step.name == "verify":
+                self.checks.add_playbook(trial.title, run)
+            if step.name == "converge" and not any(task.outcomes for task in tasks_of(run)):
+                raise stages.failure(
+                    f"{trial.title} ran no task",
+                    stages.EXIT_FAILED,
+                    "add its hosts to platforms or to the scenario's inventory, and check the tags",
+                )
+
+    def _check_inventory(self, playbooks: Sequence[Path]) -> None:
+        with environment(self.scenario.folder, self.variables):
+            self.scenario.inventory.check(playbooks, self.trial.vault)
 
     def _trial_of(self, step: Step) -> stages.Trial:
         more = self.scenario.verifier_variables if step.name == "verify" else {}
         runner = RunnerIn(self.trial.runner, self.scenario.folder, self.variables | more)
-        title = ", ".join(map(os.path.relpath, step.files))
+        title = ", ".join(
+            file.name if step.name == "create" else os.path.relpath(file) for file in step.files
+        )
         mode = " in check mode" if step.name == "check" else ""
         return replace(self.trial, title=title + mode, runner=runner, needs_nodes=True)
 
     def _arguments(self, step: Step) -> list[str]:
+        folder, *others = self.scenario.inventory.sources
         return [
             *map(str, step.files),
-            *("-i", str(self.scenario.inventory.file)),
-            *self.scenario.arguments,
+            f"--inventory={folder}",
+            *self.scenario.arguments_of(step),  # They name the scenario's own inventories.
+            *(f"--inventory={overrides}" for overrides in others[-1:]),
             *starmap(_with_absolute_path, pairwise(["", *self.trial.arguments])),
             *(["--check"] if step.name == "check" else []),
         ]
@@ -119,14 +166,18 @@ class _Steps:
     def _run_testinfra(self, trial: stages.Trial, tests: Sequence[Path], report: Path) -> None:
         """Run pytest with testinfra's own connection, because the tests use its Ansible classes."""
         trial.commands.announce(f"Running {trial.title}")
+        sources = self.scenario.inventory.sources
         command = [
             *(sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "--tb=short"),
-            *("--connection=ansible", f"--ansible-inventory={self.scenario.inventory.file}"),
+            "--connection=ansible",
+            # This option takes only one source, and the variable below takes several.
+            *([f"--ansible-inventory={sources[0]}"] if len(sources) == 1 else []),
             *self.scenario.pytest_arguments,
             f"--junitxml={report}",
             *map(str, tests),
         ]
         variables = os.environ | self.variables | self.scenario.verifier_variables
+        variables["ANSIBLE_INVENTORY"] = ",".join(_as_paths(sources, self.scenario.scratch))
         sys.stdout.flush()
         # The path of ssh's socket must be short.
         with tempfile.TemporaryDirectory(dir="/tmp") as folder:  # nosec B108
@@ -135,6 +186,8 @@ class _Steps:
         cases = ET.parse(report).iter("testcase") if report.exists() else ()  # nosec B314
         checks = [_check(case) for case in cases]
         self.record.checks += checks
+        names = [platform.name for platform in self.scenario.platforms]
+        self.checks.add_tests(replace(check, node=_host_of(check, names)) for check in checks)
         if code and not any(check.outcome == "failed" for check in checks):
             stages.require_success(stages.EXIT_FAILED, f"pytest could not run {trial.title}")
 
@@ -151,6 +204,16 @@ def _with_absolute_path(previous: str, argument: str) -> str:
     return argument
 
 
+def _as_paths(sources: Sequence[str], folder: Path) -> Iterator[str]:
+    """Yield inventories without commas, by writing each list of hosts to a file."""
+    for number, source in enumerate(sources):
+        if Path(source).is_absolute():
+            yield source
+        else:
+            (file := folder / f"hosts-{number}.ini").write_text(source.replace(",", "\n"), "utf-8")
+            yield str(file)
+
+
 def _for_testinfra(folder: Path, variables: Mapping[str, str]) -> dict[str, str]:
     """Return the variables with which tests find Ansible, or else provision in its place."""
     if ansible := installed_ansible():
@@ -158,7 +221,8 @@ def _for_testinfra(folder: Path, variables: Mapping[str, str]) -> dict[str, str]
     if not (program := ansible_program("ansible-inventory")):
         script = folder / "ansible-inventory"
         python = shlex.quote(sys.executable)
-        script.write_text(f'#!/bin/sh\nexec {python} -m provision inventory "$@"\n', "utf-8")
+        command = f'unset PROVISION_CLUSTER; exec {python} -m provision inventory "$@"'
+        script.write_text(f"#!/bin/sh\n{command}\n", "utf-8")
         script.chmod(0o700)
         program = str(script)
 
@@ -171,6 +235,11 @@ def _for_testinfra(folder: Path, variables: Mapping[str, str]) -> dict[str, str]
         "PYTHONDONTWRITEBYTECODE": "1",
         "ANSIBLE_SSH_EXTRA_ARGS": f"-o ControlPath={folder}/%C",
     }
+
+
+def _host_of(check: CheckRecord, names: Sequence[str]) -> str:
+    """Return the platform in a test's ID, such as test_port[ansible://web-1-80], or ""."""
+    return max((name for name in names if f"://{name}" in check.name), key=len, default="")
 
 
 def _check(case: ET.Element) -> CheckRecord:

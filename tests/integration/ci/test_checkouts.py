@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.compat import ansible_venv
+from tests.differential.scenarios import WITH_INVENTORY, Case, play, steps, write_inventory
 from tests.integration.ci.test_throwaway import cluster_in, failures, leftovers, provision, write
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
@@ -99,3 +100,36 @@ def test_a_kept_scenario_runs_the_handlers_that_a_failure_has_left():
         assert "passed, but no check has verified it" in output
     finally:
         provision("--cluster", kept, "down", "--yes")
+
+
+@pytest.mark.long
+def test_a_host_of_an_inventory_gets_a_stand_in_for_its_image(tmp_path, monkeypatch):
+    address = {"ansible_connection": "community.docker.docker", "ansible_ssh_port": 1}
+    files = {
+        "molecule": steps("create", "converge", "verify", **WITH_INVENTORY),
+        "site/hosts": {"web": {"hosts": {"one": {"container_image": "debian:12"}}}},
+        "site/host_vars/one": address,
+        "create": play(
+            {"command": "mkdir {{ molecule_scenario_directory }}/machine"},
+            {"set_fact": {"group": "created"}},
+            write_inventory({"{{ group }}": {"hosts": {"one": address}}}),
+        ),
+        "converge": play({"ping": {}}, hosts="created"),
+        "verify": play({"shell": "! which cron && ! which curl"}, hosts="web"),
+        "test_web.py": "testinfra_hosts = ['ansible://web']\n"
+        "def test_name(host): assert host.check_output('hostname') == 'one'",
+        "test_skip.py": "import pytest\ndef test_nothing(host): pytest.skip()",
+    }
+    monkeypatch.chdir(Case(0, files).write(tmp_path / "project"))
+    name = f"stand-in-{abs(hash(tmp_path)) % 10**6}"
+    test = ("test", "molecule/default", "--on", name)
+    try:
+        assert "1 check on one; Debian 12 (bookworm) was a stand-in for debian:12" in provision(
+            *test
+        )
+        assert not Path("molecule/default/machine").exists()
+        assert "passed 1 check on one" in provision(*test, "--tests=molecule/default/test_web.py")
+        skipping = ("--on", name, "--plain", "--tests=molecule/default/test_skip.py")
+        assert "has verified nothing: 1 check skipped" in provision("test", *skipping, expect=2)
+    finally:
+        provision("--cluster", name, "down", "--yes")

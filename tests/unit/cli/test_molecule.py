@@ -13,7 +13,8 @@ from provision.cli.testing.scenario_options import find_scenario
 from provision.inventory import load_inventory
 from provision.testing.checkout import Checkout
 from provision.testing.discovery import find_tests
-from provision.testing.molecule.config import interpolate
+from provision.testing.molecule.config import interpolate, read
+from provision.testing.molecule.platforms import missing_packages
 from provision.testing.molecule.scenario import Scenario
 from tests.compat import ansible_venv
 
@@ -80,6 +81,34 @@ def test_a_linked_inventory_gives_groups_and_variables_but_no_hosts():
     assert "left out: production" in str(result.notes)
 
 
+def test_each_remote_host_of_an_inventory_leads_to_a_node():
+    write("site/hosts", "[web]\na container_image=debian:13\nb ansible_connection=local")
+    write("site/host_vars/a.yml", "{ansible_host: server.invalid, port: 80}")
+    result = scenario("")
+    result.use_inventories(["../../site/hosts", "c,", "missing.yml"], None)
+    assert [(p.name, p.release) for p in result.platforms] == [("a", "trixie"), ("c", "bookworm")]
+    inventory = load_inventory(result.inventory.sources)
+    variables = inventory.variables(inventory.match("web")[0])
+    assert (variables["ansible_host"], variables["port"]) == ("node.invalid", 80)
+    assert "missing.yml does not exist" in str(result.notes)
+
+
+@pytest.mark.parametrize(
+    ("platform", "dockerfile", "missing"),
+    [
+        ("image: 'debian:12'", "", {"cron", "curl"}),
+        ("image: 'registry.example/library/ubuntu'", "# cron", {"cron", "curl"}),
+        ("image: 'debian:12'", "RUN apt-get install cron", {"curl"}),
+        ("image: acme/debian, pre_build_image: true", "RUN apt-get install cron", {"cron"}),
+        ("box: debian/bookworm64", "", set()),
+    ],
+)
+def test_a_node_lacks_the_packages_that_its_image_lacks(platform, dockerfile, missing):
+    write(DEFAULT / "Dockerfile.j2", dockerfile)
+    (only,) = scenario(f"platforms: [{{name: one, {platform}}}]").platforms
+    assert {*missing_packages(read(DEFAULT.resolve(), {}), only)} & {"cron", "curl"} == missing
+
+
 def test_a_linked_inventory_keeps_its_tags():
     write(
         "hosts.yml",
@@ -107,12 +136,13 @@ def test_the_default_scenario_runs_only_without_a_playbook_or_role(line, expecte
 @pytest.mark.parametrize(
     ("file", "text", "code", "message"),
     [
-        ("molecule.yml", "", 4, "has no platforms"),
+        ("molecule.yml", "", 2, "add its hosts to platforms"),
+        ("molecule.yml", ONE + "verifier: {name: goss}", 4, "add --no-tests"),
         ("molecule.yml", "platforms: one", 4, "platforms must be a list"),
         ("molecule.yml", "platforms: [{name: a}, {name: a}]", 4, "cannot have the name 'a'"),
         ("molecule.yml", ONE + "scenario: {test_sequence: [verfy]}", 4, "did you mean 'verify'"),
         ("molecule.yml", ONE + "provisioner: {playbooks: {converge: x.yml}}", 4, "does not exist"),
-        ("molecule.yml", ONE + "provisioner: {ansible_args: [-i, hosts]}", 2, "outside of the"),
+        ("molecule.yml", ONE + "provisioner: {ansible_args: [-c, local]}", 2, "outside of the"),
         ("host_vars/one.yml", "ansible_connection: local", 4, "outside of the test's nodes"),
         ("converge.yml", "- {hosts: all, roles: [other]}", 4, "there is no role 'other'"),
     ],
