@@ -17,6 +17,7 @@ from tests.reference import commands, environment, pages
 ROOT = Path(__file__).parents[2]
 
 NOT_THIS_MACHINES_SETTINGS = {
+    "_PROVISION_RESULTS",
     "PROVISION_AUTHORIZED_KEY",  # provision sets these for programs that it starts.
     "PROVISION_NAMESERVERS",
     "PROVISION_LOCKS",

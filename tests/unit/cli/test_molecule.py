@@ -138,6 +138,7 @@ def test_the_default_scenario_runs_only_without_a_playbook_or_role(line, expecte
     [
         ("molecule.yml", "", 2, "add its hosts to platforms"),
         ("molecule.yml", ONE + "verifier: {name: goss}", 4, "add --no-tests"),
+        ("molecule.yml", ONE + "verifier: {name: testinfr}", 4, "did you mean 'testinfra'"),
         ("molecule.yml", "platforms: one", 4, "platforms must be a list"),
         ("molecule.yml", "platforms: [{name: a}, {name: a}]", 4, "cannot have the name 'a'"),
         ("molecule.yml", ONE + "scenario: {test_sequence: [verfy]}", 4, "did you mean 'verify'"),
