@@ -72,7 +72,7 @@ class RunState:
         self.might_change: set[str] = set()
         self.pending_handlers = PendingHandlers(
             options.pending_handlers,
-            forget=options.as_ansible or not options.resume_handlers,
+            forget=not options.resume_handlers,
             read_only=options.check,
         )
         self.no_play_had_hosts = True
