@@ -1,7 +1,7 @@
 ---
 # If an agent misses the gossip about its own removal, it keeps running while others list it as leaving (status 2).
 # The agent has to join again to correct this.
-- name: List the members that each server sees
+- name: List the members that the servers and some clients see
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/members
     headers: "{{ consul_headers }}"
@@ -9,17 +9,17 @@
   register: consul_own_view
   failed_when: false
   when:
-    - consul_is_server
+    - inventory_hostname in consul_observers
     - consul_running | length > 0
 
 # A new server rejects tokens until it has caught up. If the join fails, the next task reports the unhealthy cluster.
-- name: Join the servers that list this agent as leaving
+- name: Join the nodes that list this agent as leaving
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/join/{{ hostvars[item].consul_status.address }}
     method: PUT
     headers: "{{ consul_headers }}"
     timeout: 30
-  loop: "{{ groups['consul_servers'] | intersect(ansible_play_hosts) }}"
+  loop: "{{ consul_observers | intersect(ansible_play_hosts) }}"
   vars:
     consul_leaving: "{{ hostvars[item].consul_own_view.json | default([]) | selectattr('Status', 'equalto', 2) }}"
   when: inventory_hostname in consul_leaving | map(attribute='Name')

@@ -85,6 +85,8 @@ consul_zip: >-
   consul_architectures[ansible_facts['architecture']] | default(ansible_facts['architecture']) }}.zip
 
 consul_is_server: "{{ inventory_hostname in groups['consul_servers'] }}"
+# Each list of members has all nodes, so only as many clients are asked as in the check consul.members.
+consul_observers: "{{ groups['consul_servers'] + (groups['consul_clients'] | default([]))[:3] }}"
 consul_nodes: "{{ groups['consul_servers'] + groups['consul_clients'] | default([]) }}"
 
 # `provision bootstrap swarm` sets consul_joining to the new nodes. The others get only the new list of servers, and no
