@@ -17,7 +17,7 @@ from tests.differential.differences.parameters import FREE_FORM, Line
 
 pytestmark = pytest.mark.differential
 
-CATALOG = SimpleNamespace(is_open_ended=lambda spec: False)
+CATALOG = SimpleNamespace(as_ansible=False, is_open_ended=lambda spec: False)
 BARE = ["x", "é", "1", ",", "=", "/", ":", "#", "\xa0", "\\n", "\\t", "\\x41", "\\d", "\\\\x"]
 TEMPLATES = ["{{ v }}", "{{ v | f('a b', k=1) }}", "{% if v %}y{% endif %}", "{# c #}"]
 
