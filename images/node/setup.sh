@@ -16,7 +16,7 @@ rm -f /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/docker-*
 mkdir -p /etc/systemd/system /etc/tmpfiles.d
 for unit in systemd-udevd.service systemd-udevd-control.socket systemd-udevd-kernel.socket \
     systemd-udev-trigger.service systemd-udev-settle.service getty.target console-getty.service \
-    systemd-logind.service systemd-firstboot.service systemd-remount-fs.service \
+    systemd-firstboot.service systemd-remount-fs.service \
     systemd-modules-load.service modprobe@.service dev-hugepages.mount sys-kernel-config.mount \
     sys-kernel-debug.mount sys-kernel-tracing.mount sys-fs-fuse-connections.mount \
     e2scrub_reap.service e2scrub_all.timer systemd-binfmt.service binfmt-support.service \
@@ -27,6 +27,13 @@ done
 ln -sf /lib/systemd/system/multi-user.target /etc/systemd/system/default.target
 # /run/nologin exists until the boot has finished, and prevents logins of users other than root.
 ln -sf /dev/null /etc/tmpfiles.d/systemd-nologin.conf
+
+# logind starts only on request, such as `loginctl enable-linger`. Without udev, it finds none of
+# the host's devices. pam_systemd would slow down logins, so its variable is set here.
+mkdir -p /etc/systemd/system/multi-user.target.wants /usr/lib/systemd/system/user@.service.d
+ln -sf /dev/null /etc/systemd/system/multi-user.target.wants/systemd-logind.service
+printf '[Service]\nEnvironment=XDG_RUNTIME_DIR=/run/user/%%i\n' \
+    > /usr/lib/systemd/system/user@.service.d/provision.conf
 
 # The kernel's log is the host's.
 mkdir -p /usr/lib/systemd/journald.conf.d

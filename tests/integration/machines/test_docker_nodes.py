@@ -137,6 +137,15 @@ def test_a_node_leaves_binfmt_misc_alone(shared_lab: Any) -> None:
     assert ssh(shared_lab.store.ssh_config, node.name, script) == "masked\n"
 
 
+def test_a_lingering_user_gets_a_service_manager(shared_lab: Any) -> None:
+    (node,) = shared_lab.nodes
+    script = (
+        "loginctl enable-linger provision && systemctl start user@60900"
+        " && systemctl is-active user@60900 && loginctl disable-linger provision"
+    )
+    assert ssh(shared_lab.store.ssh_config, node.name, script) == "active\n"
+
+
 def test_a_user_namespace_in_a_node_can_mount_proc(shared_lab: Any) -> None:
     (node,) = shared_lab.nodes
     ssh(shared_lab.store.ssh_config, node.name, "unshare -r --pid --fork --mount-proc true")
