@@ -41,13 +41,16 @@ Child = subprocess.Popen[Any]
 Mode = Literal["foreground", "background", "detached"]
 
 
+def folder_for_sockets() -> str:
+    """Return a temporary folder whose path ssh accepts as the beginning of a socket's."""
+    folder = tempfile.gettempdir()
+    is_usable = len(os.fsencode(folder)) <= MAX_FOLDER_LENGTH and "$" not in folder
+    return folder if is_usable else "/tmp"  # nosec B108
+
+
 class _Watchdog:
     def __init__(self) -> None:
-        parent = tempfile.gettempdir()
-        is_usable = len(os.fsencode(parent)) <= MAX_FOLDER_LENGTH and "$" not in parent
-        self.folder = Path(
-            tempfile.mkdtemp(prefix="provision-", dir=parent if is_usable else "/tmp")
-        )  # nosec B108
+        self.folder = Path(tempfile.mkdtemp(prefix="provision-", dir=folder_for_sockets()))
         self.children: set[Child] = set()
         reading, self.pipe = os.pipe()
         self.process = subprocess.Popen(

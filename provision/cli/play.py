@@ -218,7 +218,7 @@ def command(
     with ExitStack() as stack:
         sessions: Sessions
         if dask_cluster is None:
-            sessions = stack.enter_context(SessionPool())
+            sessions = stack.enter_context(SessionPool(keep_logins=True))
             loaded_playbooks = reader.playbooks_while_connecting(inventory, options, sessions)
         else:
             loaded_playbooks = reader.playbooks()

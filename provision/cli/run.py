@@ -71,6 +71,7 @@ def command(
     """
     from provision.runner.options import RunOptions
     from provision.runner.run import run
+    from provision.transport.pool import SessionPool
 
     if words or (module == "command" and not arguments):
         # A complete command would lack options such as --check and -i, and so do something else.
@@ -110,7 +111,8 @@ def command(
     )
     playbook = _playbook(pattern, module, arguments, configured)
     output = _HostOutput(module.rpartition(".")[2] in _COMMANDS, one_line=one_line, diff=diff)
-    return run([playbook], inventory, options, subscribers=[output]).exit_code
+    with SessionPool(keep_logins=True) as pool:
+        return run([playbook], inventory, options, sessions=pool, subscribers=[output]).exit_code
 
 
 def _playbook(pattern: str, module: str, arguments: str, configured: AnsibleSettings) -> Playbook:

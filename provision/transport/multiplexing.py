@@ -20,7 +20,7 @@ from pathlib import Path
 from provision import processes
 from provision.agent.loader import MAGIC
 from provision.errors import LoginRefused, Unreachable
-from provision.transport import children, login_errors, openssh, users_master
+from provision.transport import children, kept_login, login_errors, openssh, users_master
 from provision.transport.logins import Deadline
 from provision.transport.openssh import as_options
 from provision.transport.target import Target
@@ -108,32 +108,43 @@ class OpenSshConnection:
     Parameters:
         is_repeated: the host was connected before. The user's own master is then only a last
             resort, because a reboot may have broken it, or the user's groups may have changed.
+        may_keep: use and leave a login that outlives provision, if the user asks for one.
 
     Raises:
         Unreachable: the login failed.
         UsageError: ssh is missing, or rejects its options.
     """
 
-    def __init__(self, target: Target, *, is_repeated: bool = False) -> None:
+    def __init__(
+        self, target: Target, *, is_repeated: bool = False, may_keep: bool = False
+    ) -> None:
         self._target = target
         self._settings = settings = openssh.settings(target)
         self.user = settings["user"]
         self.where = settings.where
         self._master: children.Child | None = None
         self._socket: Path | None = None
-        self._is_closed = False
+        self._is_closed = self._is_left = False
         overrides = [f"{name}={value}" for name, value in _OVERRIDES.items() if name in settings]
         first = [*as_options(*overrides), *openssh.pin_options(target, settings)]
         self._program, *self._arguments = openssh.command(target, *first)
+        self._kept = kept_login.find(target, settings) if may_keep else None
+        if self._kept and not is_repeated and self._kept.is_current():
+            self._socket = self._kept.socket
+            return
+        self._stop_master()
         if is_repeated or not users_master.can_share(target, settings):
             self._log_in(may_share=is_repeated)
+        elif may_keep and users_master.has_old_groups(target):
+            with contextlib.suppress(Unreachable):  # The old login is better than none.
+                self._log_in(may_share=False)
 
     @property
     def alive(self) -> bool:
         if self._is_closed:
             return False
         if self._master is None:
-            return Path(self._settings["controlpath"]).exists()
+            return Path(self._socket or self._settings["controlpath"]).exists()
         if self._master.poll() is not None:
             self.close()
         return not self._is_closed
@@ -165,11 +176,19 @@ class OpenSshConnection:
     def close(self) -> None:
         self._is_closed = True
         self._stop_master()
+        self.leave()  # The next master gets the same socket.
+
+    def leave(self) -> None:
+        """Keep ``close`` from ending a login that is kept for the next run."""
+        self._is_left = True
 
     def _stop_master(self) -> None:
         if self._master is not None:
             children.stop(self._master)
-        if self._socket is not None:
+        if self._kept is not None:
+            if not self._is_left:
+                self._kept.end()
+        elif self._socket is not None:
             self._socket.unlink(missing_ok=True)
 
     def _master_answers(self) -> bool:
@@ -222,29 +241,28 @@ class OpenSshConnection:
             return log
 
     def _run_master(self, deadline: Deadline) -> str | None:
-        self._socket = path = children.private_path()
-        lines = [
-            "ControlMaster=yes",
-            "ControlPersist=no",
-            "BatchMode=yes",
-            "LogLevel=DEBUG1",
-            *self._cipher_order(),
-        ]
-        argv = [self._program, "-N", *as_options(*lines), *self.control_path(), *self._arguments]
+        kept, path = self._kept, children.private_path()
+        self._socket = kept.socket if kept else path
+        lines = ["BatchMode=yes", "LogLevel=DEBUG1", *self._cipher_order()]
+        arguments = [*as_options(*lines), *self.control_path(), *self._arguments]
+        if kept:  # ssh moves the master to the background, runs the command, and exits.
+            first, last = ["-T", *as_options("ControlMaster=auto")], [kept_login.PRINT_STATE]
+        else:
+            first, last = ["-N", *as_options("ControlMaster=yes", "ControlPersist=no")], []
+        argv = [self._program, *first, *arguments, *last]
         log_file = path.with_suffix(".log")
-        with log_file.open("w+b") as log, contextlib.ExitStack() as turn:
+        with log_file.open("a+b") as log, contextlib.ExitStack() as turn:
             log_file.unlink()
             turn.enter_context(deadline.turn())
-            nothing = subprocess.DEVNULL
             try:
-                master = children.start(argv, stdin=nothing, stdout=nothing, stderr=log)
+                master = children.start(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
             except OSError as error:
                 raise self._cannot_run(error) from None
             self._master, began = master, time.monotonic()
             try:
                 # ssh creates the socket after the login.
                 while master.poll() is None and not deadline.over:
-                    if path.exists():
+                    if not kept and path.exists():
                         return None
                     elapsed = time.monotonic() - began
                     if elapsed > HANDSHAKE_SECONDS:
@@ -253,9 +271,15 @@ class OpenSshConnection:
             except BaseException:
                 self._stop_master()
                 raise
-            ending = "\nThe login timed out." if master.poll() is None else ""
-            self._stop_master()
-            return os.pread(log.fileno(), BUFFER_SIZE, 0).decode(errors="replace") + ending
+            status = master.poll()
+            children.stop(master)
+            text = os.pread(log.fileno(), BUFFER_SIZE, 0).decode(errors="replace")
+        if kept and status in range(_SSH_FAILED):
+            kept.record(text)
+            self._master = None
+            return None
+        self._stop_master()
+        return text + ("\nThe login timed out." if status is None else "")
 
     def _cipher_order(self) -> list[str]:
         """Prefer the allowed AES-GCM ciphers to ssh's default, which takes more CPU time."""

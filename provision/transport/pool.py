@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar
 
 from provision.errors import Unreachable, UsageError
-from provision.transport import openssh
+from provision.transport import kept_login, openssh
 from provision.transport.agent_session import AgentSession
 from provision.transport.become import TerminalRequired, elevate, reads_profiles, with_terminal
 from provision.transport.become_session import BecomeSession
@@ -118,9 +118,14 @@ class SessionPool:
 
     Parameters:
         connect: opens the connection to a target.
+        keep_logins: obey the user's ControlPersist. Commands that change a cluster leave this off,
+            because they have to notice that a new login would fail.
     """
 
-    def __init__(self, connect: Callable[[Target], Connection] | None = None) -> None:
+    def __init__(
+        self, connect: Callable[[Target], Connection] | None = None, *, keep_logins: bool = False
+    ) -> None:
+        self._keep_logins = keep_logins
         self._connect = connect
         self._reached: set[Target] = set()
         self._gate = _Gate()
@@ -242,12 +247,19 @@ class SessionPool:
 
     def reset(self, target: Target) -> None:
         _close_all(self._sessions.take(lambda key: key[0] == target))  # type: ignore[index]
-        _close_all(self._connections.take(lambda key: key == target))
+        connections = self._connections.take(lambda key: key == target)
+        _close_all(connections)
+        if self._keep_logins and not connections:
+            _end_kept_login(target)
 
     def close(self) -> None:
         """Close all sessions in parallel. An agent ends when its channel closes."""
         _close_all(self._sessions.take_all())
-        _close_all(self._connections.take_all())
+        connections = self._connections.take_all()
+        for connection in connections:
+            if isinstance(connection, OpenSshConnection):
+                connection.leave()
+        _close_all(connections)
 
     def __enter__(self) -> Self:
         return self
@@ -259,12 +271,21 @@ class SessionPool:
         return self._connections.get(target, lambda: (self._connect or self._log_in)(target))
 
     def _log_in(self, target: Target) -> Connection:
-        connection = _connect(target, is_repeated=target in self._reached)
+        connection = _connect(
+            target, is_repeated=target in self._reached, may_keep=self._keep_logins
+        )
         self._reached.add(target)
         return connection
 
 
-def _connect(target: Target, *, is_repeated: bool = False) -> Connection:
+def _end_kept_login(target: Target) -> None:
+    with contextlib.suppress(Unreachable, UsageError):  # The next task on the host reports it.
+        has_ssh = target.connection == "ssh" and openssh.is_used(target)
+        if has_ssh and (kept := kept_login.find(target, openssh.settings(target))):
+            kept.end()
+
+
+def _connect(target: Target, *, is_repeated: bool = False, may_keep: bool = False) -> Connection:
     if target.connection == "local":
         return LocalConnection(target)
     if target.connection != "ssh":
@@ -275,7 +296,7 @@ def _connect(target: Target, *, is_repeated: bool = False) -> Connection:
         )
     if openssh.is_used(target):
         try:
-            return OpenSshConnection(target, is_repeated=is_repeated)
+            return OpenSshConnection(target, is_repeated=is_repeated, may_keep=may_keep)
         except KeyFileIsOpen as error:
             if target.client != "auto":
                 raise

@@ -16,6 +16,8 @@ from provision.transport.openssh import Settings, as_options
 from provision.transport.target import Target
 
 _PUBLIC_KEYS = "cat /etc/ssh/ssh_host_*_key.pub"
+_GROUPS = """sh -c 'echo; echo groups $(id -G); echo groups $(id -G "$LOGNAME")'"""
+_AS_CLIENT = as_options("ControlMaster=no", "BatchMode=yes", "ClearAllForwardings=yes")
 
 
 def can_share(target: Target, settings: Settings) -> bool:
@@ -35,6 +37,13 @@ def can_share(target: Target, settings: Settings) -> bool:
     elif pinned.isdisjoint(_users_keys(target)):  # A jump host may need the second factor, too.
         return False
     return not _is_another_machine(target, pinned)
+
+
+def has_old_groups(target: Target) -> bool:
+    """Return whether the user has joined or left a group since the master's login."""
+    output = _ssh(target, *_AS_CLIENT, remote=_GROUPS) or b""
+    lines = [line for line in output.splitlines() if line.startswith(b"groups ")]
+    return len({frozenset(line.split()) for line in lines}) > 1
 
 
 def _known_keys(settings: Settings) -> set[bytes]:
@@ -65,8 +74,7 @@ def _is_another_machine(target: Target, pinned: set[bytes]) -> bool:
 
     Equal addresses behind different jump hosts have the same ControlPath.
     """
-    first = as_options("ControlMaster=no", "BatchMode=yes", "ClearAllForwardings=yes")
-    output = _ssh(target, *first, remote=f"sh -c '{_PUBLIC_KEYS}; true'")
+    output = _ssh(target, *_AS_CLIENT, remote=f"sh -c '{_PUBLIC_KEYS}; true'")
     if output is None:
         return True
     keys = {word for word in output.split() if word.startswith(b"AAAA")}
