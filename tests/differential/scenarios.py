@@ -193,6 +193,7 @@ SETTINGS = {
     ),
     "idempotence needs converge": _case(INVALID, steps("idempotence")),
     "misspelled verifier": _case(INVALID, {"verifier": {"name": "testinfr"}}),
+    "verify has no tasks": _case(PASSED, verify=play()),
     "a skipped fail is a check": _case(PASSED, verify=play(_FAIL | {"when": False})),
     "failed_when makes a check": _case(
         PASSED,

@@ -20,6 +20,13 @@ def is_for_localhost(playbook: Path) -> bool:
     return bool(plays) and all(play.get("hosts") in LOCALHOST for play in plays)
 
 
+def is_empty(playbook: Path) -> bool:
+    """Return whether a playbook has only plays without tasks, as templates for roles do."""
+    keys = ("pre_tasks", "roles", "tasks", "post_tasks")
+    plays = _plays(playbook)
+    return bool(plays) and all("hosts" in play and not any(map(play.get, keys)) for play in plays)
+
+
 def inventory_part(create: Path, folder: Path) -> list[Path]:
     """Write a playbook with the tasks of create.yml that write the inventory, if it has any.
 

@@ -22,6 +22,7 @@ from provision.report.record import CheckRecord, CommandRecord
 from provision.testing import stages
 from provision.testing.checkout import ansible_program
 from provision.testing.molecule.config import FILE
+from provision.testing.molecule.playbooks import is_empty
 from provision.testing.molecule.scenario import Scenario, Step
 from provision.testing.tools import RunnerIn, environment
 from provision.testing.verdict import Checks, PlaybookRun, tasks_of
@@ -130,7 +131,7 @@ class _Steps:
         else:
             nodes = self.nodes if step.name == "converge" else None
             stages.play(trial, arguments, run := PlaybookRun(self.record), nodes or None, report)
-            if step.name == "verify":
+            if step.name == "verify" and not is_empty(step.files[0]):
                 self.checks.add_playbook(trial.title, run)
             if step.name == "converge" and not any(task.outcomes for task in tasks_of(run)):
                 raise stages.failure(
