@@ -107,8 +107,9 @@ def command(
 
     ROLE is a role's folder. PLAY_OPTIONS are options of `provision play`, such as --tags.
 
-    SCENARIO is a Molecule scenario's folder. It runs with its own steps and checks, on one plain
-    node per host. In the checkout of a role or collection, the default is molecule/default.
+    SCENARIO is a Molecule scenario's folder. It runs with its own steps and checks, on the images
+    of its platforms, or else on plain nodes. In the checkout of a role or collection, the default
+    is molecule/default.
 
     The exit code is 2 if a task or a test fails or all tests are skipped, 3 if the only fault is
     that the second run changes something, and 4 if the playbook is not valid.
@@ -138,7 +139,9 @@ def command(
     if path:
         scratch = Path(ctx.with_resource(tempfile.TemporaryDirectory(prefix="provision-test-")))
         codenames = [release(name) for name in releases or filter(None, [creating["release"]])]
-        scenario = Scenario(path, scratch, codenames, groups)
+        for_ansible = runner == runners.ANSIBLE
+        images = scenario_options.own_images(given, creating, on, for_ansible=for_ansible)
+        scenario = Scenario(path, scratch, codenames, groups, images)
         scenario.variables[AS_ANSIBLE] = "1"
         playing = scenario_options.for_play(given, scenario, arguments)
         scenario_options.select_tests(scenario, tests, no_tests=no_tests)
@@ -222,6 +225,7 @@ def _throwaway_cluster(
     """Select and declare a new cluster for the block. Add the settings it omits to ``notes``."""
     from provision.cluster.commands.throwaway import declare, throwaway
     from provision.cluster.project.workspace import workspace
+    from provision.machines.docker.guests import recorded
 
     project, omissions = declare(given.file, up_options)
     notes += omissions
@@ -233,9 +237,10 @@ def _throwaway_cluster(
         try:
             yield common
         except ProvisionError:
-            cluster.is_kept = keep_on_failure and cluster.store.state_file.exists()
+            names = [*recorded(cluster.store), *["1"] * cluster.store.state_file.exists()]
+            cluster.is_kept = keep_on_failure and bool(names)
             if cluster.is_kept:
-                _show_kept(common.cluster)
+                _show_kept(common.cluster, names)
             raise
 
 
@@ -244,7 +249,8 @@ def _announce_removal(name: str) -> None:
         click.echo(f"\nremoving cluster {name}")
 
 
-def _show_kept(name: str) -> None:
+def _show_kept(name: str, machines: list[str]) -> None:
     click.echo(f"\nkept cluster {name}; add `--on {name}` to test on it again")
-    steps([("provision ssh 1", "open a shell"), ("provision down", "remove the test's cluster")])
+    shells = [(f"provision ssh {machine}", "open a shell") for machine in machines]
+    steps([*shells, ("provision down", "remove the test's cluster")])
     click.echo()

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar
 
 from provision.errors import Unreachable, UsageError
-from provision.transport import kept_login, openssh
+from provision.transport import docker_exec, kept_login, openssh
 from provision.transport.agent_session import AgentSession
 from provision.transport.become import TerminalRequired, elevate, reads_profiles, with_terminal
 from provision.transport.become_session import BecomeSession
@@ -288,6 +288,8 @@ def _end_kept_login(target: Target) -> None:
 def _connect(target: Target, *, is_repeated: bool = False, may_keep: bool = False) -> Connection:
     if target.connection == "local":
         return LocalConnection(target)
+    if target.connection == docker_exec.NAME:
+        return docker_exec.DockerConnection(target)
     if target.connection != "ssh":
         raise UsageError(
             f"the connection '{target.connection}' is not supported",
@@ -317,6 +319,8 @@ def _start_agent(
     *,
     terminal: bool = False,
 ) -> tuple[Channel, dict[str, Any], Inbox]:
+    if isinstance(connection, docker_exec.DockerConnection):
+        target = replace(target, python=connection.python())
     argv, prompt = payload().command(target.python), None
     if become is not None:
         elevated = elevate(become, argv)

@@ -19,6 +19,7 @@ REQUIREMENTS = (
     "ansible-lint>=25",
     "mitogen>=0.3.30",
     "molecule>=26,<27",
+    "molecule-plugins>=26,<27",
     "passlib",
     "jmespath",
     "netaddr",

@@ -1,4 +1,4 @@
-"""Small Molecule scenarios that need no node, and edits that may break them."""
+"""Small Molecule scenarios, and edits that may break them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pathlib import Path
 import yaml
 
 from provision.testing.molecule.config import merged
-from tests import forked
+from tests import forked, platform_images
 
 PAGE = "{{ playbook_dir }}/page"
 LOCAL = {"ansible_connection": "local", "ansible_python_interpreter": "/usr/bin/python3"}
@@ -210,5 +210,59 @@ SETTINGS = {
         _TESTINFRA,
         True,
         **{"tests/test_a.py": "import pytest\ndef test_a(): pytest.skip()"},
+    ),
+}
+
+
+def platform(name="provision-tests-one", kind="bare", **settings):
+    return {"name": name, "image": platform_images.name(kind), "pre_build_image": True, **settings}
+
+
+def on_platforms(code, platforms, *tasks, **files):
+    """Return a scenario of the docker driver whose converge has these tasks."""
+    molecule = steps(
+        "create", "converge", "verify", "destroy", driver={"name": "docker"}, platforms=platforms
+    )
+    return Case(code, merged({"molecule": molecule, "converge": play(*tasks, hosts="all")}, files))
+
+
+_AS_ROOT = {"command": "true", "become": True}
+# Molecule cannot name a built image after one whose registry has a port.
+_BUILT = {"pre_build_image": False, "pull": False, "image": "bare:1"}
+_BUILT["registry"] = {"url": platform_images.name("bare").rpartition("/")[0]}
+_NETWORK = [{"name": "provision-tests"}]
+START_CRON = {"systemd": {"name": "cron", "state": "restarted"}}
+CONTAINERS = {
+    "no sudo": on_platforms(FAILED, [platform()], _AS_ROOT),
+    "a named root needs no sudo": on_platforms(
+        PASSED, [platform()], _AS_ROOT | {"vars": {"ansible_user": "root"}}
+    ),
+    "no cron": on_platforms(FAILED, [platform()], {"cron": {"name": "a", "job": "true"}}),
+    "no sshd": on_platforms(FAILED, [platform()], {"service": {"name": "ssh", "state": "started"}}),
+    "the default command replaces systemd": on_platforms(
+        FAILED, [platform(kind="systemd")], START_CRON
+    ),
+    "no init": on_platforms(1, [platform(command="/sbin/init")], {"ping": {}}),
+    "the default build adds sudo": on_platforms(PASSED, [platform(**_BUILT)], _AS_ROOT),
+    "a Dockerfile replaces the default build": on_platforms(
+        PASSED,
+        [platform(**_BUILT, buildargs={"FILE": "/page"})],
+        {"shell": "grep hello /page && ! command -v sudo"},
+        **{
+            "page.txt": "hello",
+            "Dockerfile.j2": "FROM {{ item.registry.url }}/{{ item.image }}\n\n"
+            "ARG FILE\nCOPY page.txt $FILE\n",
+        },
+    ),
+    "settings": on_platforms(
+        PASSED,
+        [platform(hostname="web", env={"A": "b"}, user="provision", tmpfs=["/srv"])],
+        {"shell": "test $(hostname)-$A-$(id -un)-$(stat -fc %T /srv) = web-b-provision-tmpfs"},
+        {"raw": "test $A = b"},
+    ),
+    "networks": on_platforms(
+        PASSED,
+        [platform(networks=_NETWORK), platform("provision-tests-two", networks=_NETWORK)],
+        {"command": "getent hosts provision-tests-one provision-tests-two"},
     ),
 }

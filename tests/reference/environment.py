@@ -19,6 +19,8 @@ SECTIONS = {
         "RESTIC_REPOSITORY_FILE": "File that names this place, unless `RESTIC_REPOSITORY` is set.",
         "RESTIC_PASSWORD": "Password of the backups. restic's other variables apply too, except "
         "for its host name, progress rate and source repository.",
+        "PROVISION_PULL": "`never` keeps `provision test` from pulling the "
+        "[images of platforms](../molecule.md#platforms). The default is `missing`.",
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",
         "PROVISION_DEBIAN_ARCHIVE": "URL of Debian's archive, for "

@@ -85,6 +85,7 @@ MAY_CREATE_TEMPLATES = {
     "playbook/actions.py",
     "playbook/arguments.py",
     "playbook/plays.py",
+    "testing/molecule/images.py",  # a scenario's Dockerfile.j2 and its variables
     "templating/lookups/files.py",  # template files
     "templating/templar.py",  # values decrypted with the user's password
     "templating/template_files.py",  # ansible_managed, a setting of the user

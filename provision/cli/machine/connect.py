@@ -34,7 +34,12 @@ def ssh(
     NAME is the machine's name, or its number in the cluster. The exit code is that of COMMAND.
     """
     from provision.cluster.connections.reach import shell
+    from provision.machines.docker.guests import log_in
+    from provision.machines.store import ClusterStore
 
+    store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
+    if not forwards and (code := log_in(store, name, remote)) is not None:
+        return code
     options = [argument for spec in forwards for argument in ("-L", spec)]
     return shell(find_machine(ctx, name), options, remote)
 

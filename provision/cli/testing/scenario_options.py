@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -15,12 +16,14 @@ from provision.cli.context import Settings
 from provision.cli.testing import inputs
 from provision.cluster.cluster import Cluster
 from provision.errors import UsageError
+from provision.machines.docker import guests
 from provision.machines.releases import RELEASES
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
 from provision.testing.checkout import is_role
 from provision.testing.discovery import find_tests
 from provision.testing.molecule import config
+from provision.testing.molecule.images import Images
 from provision.testing.molecule.scenario import Scenario, Step
 from provision.testing.tools import environment
 
@@ -72,6 +75,21 @@ def unused_scenarios(folder: Path) -> list[str]:
     ]
 
 
+def own_images(
+    common: Settings, up_options: Mapping[str, Any], on: str | None, *, for_ansible: bool
+) -> Images | None:
+    """Return what finds the platforms' images, or None if the user has asked for certain nodes."""
+    driver = up_options["driver"] or common.file.driver
+    keys = ("release", "node_releases", "image", "servers", "driver_options")
+    if any(up_options[key] for key in keys) or driver not in (None, "auto", "docker", "static"):
+        return None
+    if on:
+        store = ClusterStore(replace(common, named=on).workspace, on)
+        if (kept := guests.recorded(store)) or store.state_file.exists():
+            return Images(kept)
+    return Images(for_ansible=for_ansible)
+
+
 def for_play(common: Settings, scenario: Scenario, arguments: Sequence[str]) -> dict[str, Any]:
     """Return the values of the user's options of `provision play`, and apply the scenario's.
 
@@ -114,7 +132,7 @@ def select_tests(scenario: Scenario, tests: Sequence[str], *, no_tests: bool) ->
 
 
 def for_up(scenario: Scenario, given: Mapping[str, Any], kept: Settings | None) -> dict[str, Any]:
-    """Return the options of `up` that give each platform a node, and note which one.
+    """Return the options of `up` that create the stand-ins, and note what each platform runs on.
 
     Parameters:
         kept: selects the cluster of --on. If it exists, it keeps its size and its releases.
@@ -130,6 +148,10 @@ def for_up(scenario: Scenario, given: Mapping[str, Any], kept: Settings | None) 
             f"{needed}, one per platform, and not {given['nodes']}",
             hint="omit --nodes, and run the test once for each --release",
         )
+    if own := [platform for platform in platforms if platform.own_image]:
+        scenario.notes[:0] = [f"platform {p.name} runs on its image {p.image}" for p in own]
+        platforms = [platform for platform in platforms if not platform.own_image]
+        options["driver"] = "docker"  # The stand-ins share a network with the containers.
     if not platforms:
         return options
     if kept and ClusterStore(kept.workspace, kept.cluster).state_file.exists():

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, TypeVar
 from provision.errors import MachineError, UsageError, did_you_mean
 from provision.machines import host_limits, subnets
 from provision.machines.docker import boot as docker_boot
-from provision.machines.docker import limits, volumes
+from provision.machines.docker import guests, limits, volumes
 from provision.machines.docker import network as docker_network
 from provision.machines.docker.disk import ContainerDisk
 from provision.machines.docker.engine import Engine, docker_errors, unusable_engine_error
@@ -226,6 +226,9 @@ class DockerDriver:
         remaining = {machine.name for machine in self.machines(cluster)}
         volumes.remove_orphans(self._engine, cluster, remaining)
         if not remaining:
+            _after_earlier_requests(
+                lambda: guests.remove(self._engine, cluster.workspace, cluster.name)
+            )
             docker_network.remove(self._engine, cluster)
 
     def logs(self, cluster: ClusterSpec, name: str, lines: int = 20) -> str:

@@ -116,7 +116,7 @@ def _package_sources(release: str, mirror: Mirror | None) -> Iterator[tuple[str,
         yield "Debian's archive", archive
 
 
-def _last_lines(output: str) -> str:
+def last_lines(output: str) -> str:
     """Return the end of a step's output, indented, without colors, passwords and Docker's lines."""
     output = re.sub(r"\x1b\[[0-9;]*m|(?<=://)[^/\s]*@", "", output)
     noise = r"\s*$| ---> |Step \d+/|Removing intermediate container"
@@ -304,7 +304,7 @@ class NodeImages:
             step, output = None, ""
             for message in stream:
                 if error := message.get("error"):
-                    log = _last_lines(output)
+                    log = last_lines(output)
                     if step == _INSTALLING and re.search(r"(?m)^ +E: ", log):
                         raise _AptFailed(log)
                     raise MachineError(f"cannot build {name}: {error.strip()}{log}")

@@ -15,7 +15,7 @@ from provision.runner.connections.resolver import Connection
 from provision.runner.context import Action, TaskContext
 from provision.runner.files.lookup import find
 from provision.runner.outcome import Result
-from provision.transport import openssh
+from provision.transport import docker_exec, openssh
 from provision.transport.pool import SessionPool
 from provision.transport.target import Target
 
@@ -98,6 +98,8 @@ def _options(context: TaskContext) -> list[str]:
 
 def _ssh(context: TaskContext, target: Target, on_node: bool) -> list[str]:
     """Return an ssh command that connects to the host with the settings of the task's session."""
+    if target.connection == docker_exec.NAME:
+        return docker_exec.command(target)
     args = context.args
     port = args["dest_port"] or target.port
     keys = (args["private_key"],) if args["private_key"] else ()
@@ -129,6 +131,7 @@ def _rsync_words(words: list[str]) -> str:
 def _remote(target: Target, path: str, with_user: bool) -> str:
     if path.startswith("rsync://"):
         return path
+    with_user &= target.connection != docker_exec.NAME
     address = f"[{target.address}]" if ":" in target.address else target.address
     return f"{target.user}@{address}:{path}" if with_user and target.user else f"{address}:{path}"
 

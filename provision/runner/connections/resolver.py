@@ -15,6 +15,7 @@ from provision.located import location_of
 from provision.runner.connections.ssh_arguments import combine, split
 from provision.runner.keywords import as_bool
 from provision.runner.options import RunOptions
+from provision.transport import docker_exec
 from provision.transport.ssh_arguments import SshArguments, parse_words
 from provision.transport.target import (
     BECOME_METHODS,
@@ -57,6 +58,8 @@ _ALIASES: dict[str, tuple[str, ...]] = {
     "timeout": ("ansible_timeout", "ansible_ssh_timeout"),
     "checking": ("ansible_host_key_checking", "ansible_ssh_host_key_checking"),
     "client": ("provision_ssh_client",),
+    "container": ("provision_container",),
+    "container_user": ("ansible_docker_user", "ansible_user"),
     "resolved": ("provision_ssh_resolved",),
     "executable": ("ansible_ssh_executable",),
     "become": ("ansible_become",),
@@ -124,8 +127,12 @@ def resolve(
         python = None
     name = str(kind)
     kind = name.rpartition(".")[2]
-    if kind in SSH_ALIASES:
-        kind = "ssh"
+    kind = "ssh" if kind in SSH_ALIASES else kind
+    if kind == "docker" and (container := variable("container")):  # a platform of a scenario
+        user = variable("container_user") or settings.remote_user or options.remote_user
+        target = Target(host, docker_exec.NAME, str(container), python=str(python or "python3"))
+        target = replace(target, user=str(user) if user else None)
+        return Connection(target, _become(host, variable, settings, options))
     if kind not in CONNECTIONS and find_plugin is not None:
         keywords = {
             "remote_user": variable("user") or settings.remote_user or options.remote_user,

@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from itertools import cycle
 from pathlib import Path
 from typing import Any
@@ -19,7 +20,11 @@ from provision.errors import MachineError
 from provision.inventory import Inventory, load_inventory
 from provision.inventory.vault import Vault
 from provision.located import LocatedStr, VaultText
+from provision.machines.docker.guests import name_of
+from provision.machines.store import ClusterStore
 from provision.testing.molecule.config import Config, merged
+from provision.testing.molecule.containers import Containers
+from provision.testing.molecule.images import CONNECTION, Images
 from provision.testing.molecule.platforms import Platform, missing_packages, of_host
 from provision.testing.tools import show
 from provision.transport.pool import SessionPool
@@ -28,7 +33,9 @@ _NOWHERE = {
     "ansible_connection": "ssh",
     **dict.fromkeys(("ansible_host", "ansible_ssh_host"), "node.invalid"),
 }
-_CONNECTION = re.compile(r"ansible_(ssh_)?(connection|host|port|private_key_file|common_args)")
+_CONNECTION = re.compile(
+    r"ansible_(ssh_|docker_)?(connection|host|port|private_key_file|common_args)"
+)
 LOCALHOST = ("localhost", "127.0.0.1")
 _MOLECULE_VARIABLES = {
     **{
@@ -121,7 +128,11 @@ class ScenarioInventory:
         self._save()
 
     def add_sources(
-        self, sources: Sequence[str], releases: Sequence[str], vault: Vault | None
+        self,
+        sources: Sequence[str],
+        releases: Sequence[str],
+        vault: Vault | None,
+        images: Images | None = None,
     ) -> None:
         """Add the values of --inventory, and a platform for each of their hosts that is not local.
 
@@ -138,10 +149,15 @@ class ScenarioInventory:
                 self._notes.append(f"the scenario's inventory {source} does not exist")
         inventory, in_turn = load_inventory(self.sources, vault=vault), cycle(releases)
         inventory.load_adjacent(self._config.file.parent)
-        for name in self._without_node(inventory):
-            variables = inventory.variables(inventory.hosts[name])
-            self._platforms.append(of_host(name, variables, next(in_turn, None)))
-            self._nodes[name] = dict(_NOWHERE)
+        hosts = [
+            of_host(name, inventory.variables(inventory.hosts[name]), next(in_turn, None))
+            for name in self._without_node(inventory)
+        ]
+        entries = [host.settings for host in hosts]
+        available = images.find(self._config, entries, self._notes) if images else {}
+        for host in hosts:
+            self._platforms.append(replace(host, own_image=available.get(host.name)))
+            self._nodes[host.name] = dict(_NOWHERE)
         if local := [name for name in inventory.hosts if name not in self._nodes]:
             self._notes.append(f"the tasks for {grouping.names(local)} run on this machine")
         self._save()
@@ -165,18 +181,39 @@ class ScenarioInventory:
                         "remove it from host_vars, or use `provision play` for existing servers",
                     )
 
+    def start_containers(self, store: ClusterStore, nodes: Mapping[str, str]) -> dict[str, str]:
+        """Let platforms lead to containers of their own images; see ``Containers``."""
+        images = {p.name: p.own_image for p in self._platforms if p.own_image}
+        if not images:
+            return {}
+        addresses = Containers(store, images, self._config.file.parent, nodes).start()
+        keys = ("ansible_host", "ansible_ssh_host", "provision_container")
+        for name in images:
+            variables = dict.fromkeys(keys, name_of(store.name, name))
+            self._lead(name, variables | {"ansible_connection": CONNECTION})
+        self._save()
+        return addresses
+
     def connect(
         self, cluster: Cluster, *, is_new: bool, for_ansible: bool, has_own_image: bool = False
     ) -> None:
-        """Let the platforms' names lead to a cluster's first nodes.
+        """Let the platforms' names lead to their containers, or else to a cluster's first nodes.
 
         Parameters:
             is_new: the nodes were created for the scenario, so they get its host names and users.
             for_ansible: new nodes also get python3-apt, which Molecule's images have.
             has_own_image: the user has chosen the nodes' image, so they keep all packages.
         """
-        pairs = list(zip(self._platforms, cluster.nodes, strict=False))
-        hosts = "\n".join(f"{node.address} {_hostname(p)} {p.name}" for p, node in pairs)
+        pairs = list(
+            zip((p for p in self._platforms if not p.own_image), cluster.nodes, strict=False)
+        )
+        addresses = {platform.name: node.address for platform, node in pairs}
+        addresses |= self.start_containers(cluster.store, addresses)
+        hosts = "\n".join(
+            f"{addresses[p.name]} {_hostname(p)} {p.name}"
+            for p in self._platforms
+            if p.name in addresses
+        )
         own = cluster.inventory()
         engine = cluster.driver_options.get("engine", "")
         is_local = cluster.driver.name == "docker" and engine.startswith("unix://")
@@ -206,10 +243,13 @@ class ScenarioInventory:
                     variables["ansible_ssh_common_args"] += f" -o {shlex.quote(proxy)}"
                     variables["provision_ssh_client"] = "auto"
                     variables["ansible_user"] = given.get("ansible_user", "root")
-                self._nodes[platform.name] |= _other_spellings(variables, given) | variables
-                if platform.name in self._groups["all"].get("hosts", ()):
-                    self._add({"all": {"hosts": {platform.name: variables}}})
+                self._lead(platform.name, variables)
         self._save()
+
+    def _lead(self, name: str, variables: dict[str, Any]) -> None:
+        self._nodes[name] |= _other_spellings(variables, self._variables.get(name, {})) | variables
+        if name in self._groups["all"].get("hosts", ()):
+            self._add({"all": {"hosts": {name: variables}}})
 
     def _save(self) -> None:
         write_yaml(self.file, self._groups)

@@ -1,14 +1,19 @@
-"""Choose the Debian release that stands for each platform of a scenario."""
+"""Choose what each platform of a scenario runs on: its own image, or a Debian release."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from provision.errors import DataError
 from provision.machines.releases import DEFAULT_RELEASE, RELEASES, has_ended
+from provision.templating import Templar
 from provision.testing.molecule.config import Config
+from provision.testing.molecule.containers import SETTINGS
+from provision.testing.molecule.images import Image, Images
 
 _DEBIAN = re.compile("|".join(["debian", "jessie", "stretch", "buster", *RELEASES]))
 _OTHER_SYSTEM = re.compile(
@@ -17,6 +22,10 @@ _OTHER_SYSTEM = re.compile(
 )
 _HONORED = ("name", "hostname", "image", "box", "groups", "children", "pre_build_image")
 _IMAGE_VARIABLES = ("container_image", "molecule_image", "image")
+_OF_HOSTS = (
+    "capabilities", "cgroupns_mode", "command", "env", "privileged", "systemd", "tmpfs", "volumes",
+)  # fmt: skip
+"""The settings that a host of an inventory has as variables with the prefix ``container_``."""
 _FOR_SYSTEMD = (
     "cgroupns", "cgroupns_mode", "override_command", "privileged", "pull", "stop_signal",
     "systemd", "tty",
@@ -35,31 +44,40 @@ _NOT_IN_BASE_IMAGES = (
 
 @dataclass(frozen=True, slots=True)
 class Platform:
-    """A host of a scenario. ``settings`` is its entry in molecule.yml."""
+    """A host of a scenario. ``settings`` is its entry in molecule.yml.
+
+    Without ``own_image``, a node with the ``release`` stands for it.
+    """
 
     name: str
     release: str
     groups: Sequence[str]
     children: Sequence[str]
     settings: Mapping[str, Any]
+    own_image: Image | None = None
 
     @property
     def image(self) -> str:
         return _image(self.settings)
 
 
-def select(config: Config, releases: Sequence[str], notes: list[str]) -> list[Platform]:
-    """Return the platforms that get a node, and add to ``notes`` what differs from the scenario.
+def select(
+    config: Config, releases: Sequence[str], notes: list[str], images: Images | None = None
+) -> list[Platform]:
+    """Return the platforms that are tested, and add to ``notes`` what differs from the scenario.
 
     Parameters:
         releases: codenames that the platforms get in turn, whatever their images are.
+        images: finds their own images. Without it, all get stand-ins.
     """
     entries = _entries(config)
-    has_debian = any(_system(entry) == "debian" for entry in entries)
+    available = images.find(config, entries, notes) if images else {}
+    has_match = bool(available) or any(_system(entry) == "debian" for entry in entries)
     platforms: list[Platform] = []
     for entry in entries:
         name = str(entry["name"])
-        if has_debian and _system(entry) == "other":  # Its variables would not fit Debian.
+        image = available.get(name)
+        if has_match and not image and _system(entry) == "other":  # Debian would not fit it.
             notes.append(
                 f"platform {name} is not tested, because nodes cannot run {_image(entry) or 'it'}"
             )
@@ -69,9 +87,11 @@ def select(config: Config, releases: Sequence[str], notes: list[str]) -> list[Pl
             [*map(str, config.typed(f"{key} of platform {name}", entry.get(key), list[Any]()))]
             for key in ("groups", "children")
         )
-        platforms.append(Platform(name, release, groups, children, entry))
+        platforms.append(Platform(name, release, groups, children, entry, image))
         unused = [str(key) for key, value in entry.items() if not _is_honored(key, value)]
-        if (config.file.parent / "Dockerfile.j2").exists() and not entry.get("pre_build_image"):
+        if image:
+            unused = [str(key) for key in entry if key not in _HONORED + SETTINGS]
+        elif (config.file.parent / "Dockerfile.j2").exists() and not entry.get("pre_build_image"):
             unused.append("Dockerfile.j2")
         if unused:
             notes.append(f"platform {name} runs without its {', '.join(unused)}")
@@ -81,6 +101,11 @@ def select(config: Config, releases: Sequence[str], notes: list[str]) -> list[Pl
 def of_host(name: str, variables: Mapping[str, Any], release: str | None) -> Platform:
     """Return the platform for a host of an inventory, whose variables may name an image."""
     entry = {"name": name, "image": next(filter(None, map(variables.get, _IMAGE_VARIABLES)), "")}
+    entry |= {k: variables[f"container_{k}"] for k in _OF_HOSTS if f"container_{k}" in variables}
+    entry["is_container"] = "container_image" in variables
+    templar = Templar()
+    with suppress(DataError):  # Only create.yml may have the variables of these templates.
+        entry = templar.render(entry, templar.scope({**variables, "inventory_hostname": name}))
     return Platform(name, release or _release(entry), (), (), entry)
 
 

@@ -18,7 +18,9 @@ from provision.errors import did_you_mean
 from provision.inventory.vault import Vault
 from provision.testing.checkout import Checkout, requirement_files, yaml_files
 from provision.testing.molecule import config, platforms, playbooks
+from provision.testing.molecule.images import Images
 from provision.testing.molecule.inventory import ScenarioInventory
+from provision.testing.tools import environment
 
 _SEQUENCE = ("prepare", "converge", "idempotence", "side_effect", "verify", "cleanup")
 _CONVERGING = ("converge", "idempotence", "check")
@@ -45,12 +47,12 @@ class Scenario:
 
     Parameters:
         scratch: a private folder, which is Molecule's ephemeral directory.
-        releases: see ``platforms.select``.
+        releases, images: see ``platforms.select``.
         groups: more groups that contain all platforms.
 
     Attributes:
         notes: what the test does not honor.
-        platforms: the hosts that get a node. ``use_inventories`` completes them.
+        platforms: the hosts that get a node or a container. ``use_inventories`` completes them.
         arguments, pytest_arguments: the options of the runner for converge, and of testinfra.
         stand_ins: the system or existing node that stands for each platform, once it is chosen.
         is_for_localhost: whether all plays of converge name only localhost.
@@ -62,17 +64,23 @@ class Scenario:
     """
 
     def __init__(
-        self, folder: Path, scratch: Path, releases: Sequence[str] = (), groups: Sequence[str] = ()
+        self,
+        folder: Path,
+        scratch: Path,
+        releases: Sequence[str] = (),
+        groups: Sequence[str] = (),
+        images: Images | None = None,
     ) -> None:
         self.folder, self.scratch = folder.resolve(), scratch
-        self._releases = releases
+        self._releases, self._images = releases, images
         self.project = config.project_of(self.folder)
         self.checkout = Checkout.around(self.folder)
         self.notes: list[str] = []
         self.stand_ins: dict[str, str] = {}
         self.variables = self._molecule_variables()
         self._config = settings = config.read(self.folder, os.environ | self.variables)
-        self.platforms = platforms.select(settings, releases, self.notes)
+        with environment(self.folder, self.variables):  # for lookups in Dockerfile.j2
+            self.platforms = platforms.select(settings, releases, self.notes, images)
         self.inventory = ScenarioInventory(
             Path(self.variables["MOLECULE_INVENTORY_FILE"]), settings, self.platforms, self.notes
         )
@@ -139,7 +147,7 @@ class Scenario:
 
     def use_inventories(self, sources: Sequence[str], vault: Vault | None) -> None:
         """Complete the platforms and steps, given the values of --inventory in ``arguments``."""
-        self.inventory.add_sources(sources, self._releases, vault)
+        self.inventory.add_sources(sources, self._releases, vault, self._images)
         sequence = self._config.words("scenario.test_sequence") or _AUTOMATIC
         create, destroy = (files if n in sequence else [] for n, files in self._lifecycle.items())
         if self.platforms or not self.is_for_localhost:  # They would create and remove machines.

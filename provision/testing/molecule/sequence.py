@@ -18,6 +18,7 @@ from xml.etree import ElementTree as ET
 from provision import grouping, processes
 from provision.errors import ProvisionError
 from provision.installed_ansible import installed_ansible
+from provision.machines.docker import guests
 from provision.report.record import CheckRecord, CommandRecord
 from provision.testing import stages
 from provision.testing.checkout import ansible_program
@@ -51,7 +52,9 @@ def run(trial: stages.Trial, scenario: Scenario) -> str:
         paths = scenario.checkout.search_paths(scenario.scratch, installed, configured)
         steps = _Steps(trial, scenario, scenario.variables | paths, record)
         steps.check()
-        if scenario.platforms:
+        if images := {p.name: p.image for p in scenario.platforms if p.own_image}:
+            guests.record(trial.commands.store, images)
+        if len(images) < len(scenario.platforms):
             is_new = not trial.commands.store.state_file.exists()
             cluster = trial.commands.create_cluster(trial.up_options)
             scenario.inventory.connect(
@@ -60,6 +63,9 @@ def run(trial: stages.Trial, scenario: Scenario) -> str:
                 for_ansible=trial.uses_ansible,
                 has_own_image=bool(trial.up_options["image"]),
             )
+        elif images:
+            trial.commands.announce(f"Starting the containers of {trial.commands.store.name}")
+            scenario.inventory.start_containers(trial.commands.store, {})
         remaining = list(scenario.steps)
         try:
             while remaining:
@@ -77,9 +83,11 @@ def run(trial: stages.Trial, scenario: Scenario) -> str:
 
 
 def _limits(scenario: Scenario) -> Iterator[str]:
-    """Yield how the nodes differ from the scenario's platforms."""
+    """Yield what the scenario's platforms have run on."""
+    if own := dict.fromkeys(p.image for p in scenario.platforms if p.own_image):
+        yield f"used the real {'images' if len(own) > 1 else 'image'} {grouping.names(own)}"
     for system in dict.fromkeys(scenario.stand_ins.values()):
-        platforms = [p for p in scenario.platforms if scenario.stand_ins[p.name] == system]
+        platforms = [p for p in scenario.platforms if scenario.stand_ins.get(p.name) == system]
         images = dict.fromkeys(platform.image or platform.name for platform in platforms)
         yield f"{system} was a stand-in for {grouping.names(images)}"
     if untested := scenario.untested_platforms:

@@ -1,0 +1,83 @@
+"""Containers from any image that belong to a cluster without being its nodes, and their networks.
+
+They run the platforms of scenarios, and have no sshd. They are removed with the cluster.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from provision import processes
+from provision.machines.docker.engine import Engine, docker_errors
+from provision.machines.docker.labels import WORKSPACE
+from provision.machines.store import ClusterStore
+
+if TYPE_CHECKING:
+    from docker.models.containers import Container
+
+GUEST_OF = "provision.guest-of"
+_RECORD = "platforms.json"
+
+
+def name_of(cluster: str, name: str) -> str:
+    """Return the name of a platform's container, or of a scenario's network."""
+    return f"{cluster}_{re.sub(r'[^A-Za-z0-9_.-]', '_', name)}"
+
+
+def recorded(store: ClusterStore) -> dict[str, str]:
+    """Return the images of a cluster's containers by platform."""
+    try:
+        return dict(json.loads((store.directory / _RECORD).read_text(encoding="utf-8")))
+    except (FileNotFoundError, ValueError):
+        return {}
+
+
+def record(store: ClusterStore, images: Mapping[str, str]) -> None:
+    """Store the platforms before their containers exist, so that a killed test leaves a trace."""
+    names = recorded(store) | dict(images)
+    store.write_file(store.directory / _RECORD, json.dumps(names))
+
+
+def log_in(store: ClusterStore, name: str, command: Sequence[str]) -> int | None:
+    """Run a shell or a command on a kept platform. Return None if it has no container."""
+    platforms = recorded(store)
+    if not store.state_file.exists():  # Otherwise, the numbers are those of nodes.
+        name = {str(n): platform for n, platform in enumerate(platforms, 1)}.get(name, name)
+    if name not in platforms:
+        return None
+    mode = "-it" if sys.stdin.isatty() and not command else "-i"
+    line = " ".join(command) or 'exec "$(command -v bash || echo sh)"'
+    argv = ["docker", "exec", mode, name_of(store.name, name), "sh", "-c", line]
+    return processes.run(argv, stdin=processes.INHERIT).returncode
+
+
+def labels(workspace: Path, cluster: str) -> dict[str, str]:
+    return {GUEST_OF: cluster, WORKSPACE: str(workspace.resolve())}
+
+
+def containers(engine: Engine, workspace: Path, cluster: str) -> list[Container]:
+    with docker_errors(f"list the containers of {cluster}"):
+        filters = _filters(workspace, cluster)
+        return [*engine.client.containers.list(all=True, filters=filters, ignore_removed=True)]
+
+
+def remove(engine: Engine, workspace: Path, cluster: str) -> None:
+    """Remove the containers, their anonymous volumes and their networks. Named volumes stay."""
+    from docker.errors import NotFound
+
+    with docker_errors(f"remove the containers and networks of {cluster}"):
+        for container in containers(engine, workspace, cluster):
+            with suppress(NotFound):
+                container.remove(force=True, v=True)
+        for network in engine.client.networks.list(filters=_filters(workspace, cluster)):
+            network.remove()
+
+
+def _filters(workspace: Path, cluster: str) -> dict[str, Any]:
+    return {"label": [f"{key}={value}" for key, value in labels(workspace, cluster).items()]}
