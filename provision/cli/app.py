@@ -122,7 +122,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         join_docker_group()
     # Garbage collection takes 5 % of the time of a short run, and another 12 % when Python exits,
     # but frees little, because imports and playbooks stay in memory.
-    gc.set_threshold(200_000, 20, 20)
+    gc.set_threshold(500_000, 20, 20)
     lazy_invoke.defer()
     code = run(list(sys.argv[1:] if arguments is None else arguments))
     code = _flush_output(code)

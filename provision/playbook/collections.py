@@ -118,6 +118,14 @@ class Collections:
             return Route()
         return _route(_mapping(_mapping(_runtime(path).get("plugin_routing")).get(kind)).get(name))
 
+    def plugin_folder(self, kind: str, name: str) -> Path | None:
+        """Return the folder in which a plugin with a full name would be, unless it has moved."""
+        collection, short = split_name(name)
+        folder = self.find(collection) if collection else None
+        if folder is None or self.route(kind, collection, short) != Route():
+            return None
+        return folder / "plugins" / kind
+
     def action_groups(self, collection: str) -> Mapping[str, Any]:
         """Return the groups of modules that a collection declares."""
         path = self.find(collection) if collection not in BUILTIN else None
@@ -151,9 +159,9 @@ def _builtin_entry(kind: str, name: str) -> Any:
 
     Parse only this entry, because parsing the whole file takes a second.
     """
-    section = _builtin_sections().get(kind, "")
-    match = re.search(rf"^    {re.escape(name)}:\n((?:      .*\n)+)", section, re.MULTILINE)
-    return plain_yaml(match[1], name) if match else None
+    _, _, rest = _builtin_sections().get(kind, "").partition(f"\n    {name}:\n")
+    match = re.match(r"(?:      .*\n)+", rest)
+    return plain_yaml(match[0], name) if match else None
 
 
 @functools.cache
@@ -165,8 +173,8 @@ def _builtin_sections() -> dict[str, str]:
         text = (ansible.core / "config" / "ansible_builtin_runtime.yml").read_text("utf-8")
     except OSError:
         return {}
-    parts = re.split(r"^  (\w+):\n", text, flags=re.MULTILINE)
-    return dict(zip(parts[1::2], parts[2::2], strict=True))
+    parts = re.split(r"\n  (\w+):(?=\n)", text)
+    return {kind: f"{section}\n" for kind, section in zip(parts[1::2], parts[2::2], strict=True)}
 
 
 def follow_redirects(collections: Collections, kind: str, name: str) -> tuple[str, Route]:

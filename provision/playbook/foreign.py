@@ -109,6 +109,7 @@ class ForeignModules:
     def add(self, folder: Path) -> None:
         """Add the modules and plugins in the folder of a playbook or role."""
         PLUGINS.add(folder)
+        PLUGINS.collection_folder = self.collections.plugin_folder
         if folder not in self._projects:
             self._projects.append(folder)
             if (folder / "library").is_dir() or (folder / "action_plugins").is_dir():

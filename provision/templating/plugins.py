@@ -2,7 +2,7 @@
 
 Python files in ``filter_plugins``, ``test_plugins`` and ``lookup_plugins`` of playbooks, roles and
 ansible.cfg's folders are the user's own code. They run on this machine, like the lookup ``pipe``.
-The user's lookups and all plugins from collections need ansible-core, whose loader finds them.
+The user's lookups and most plugins from collections need ansible-core, whose loader finds them.
 
 https://docs.ansible.com/ansible/latest/dev_guide/developing_locally.html
 """
@@ -34,13 +34,19 @@ Function = Callable[..., Any]
 _CLASSES = {"filter": "FilterModule", "test": "TestModule"}
 _KINDS = ("action", "cache", "callback", "connection", "lookup", "module", "module_utils", "vars")
 """The kinds of plugins that ansible-core finds beside playbooks and in roles."""
+_NEEDS_ANSIBLE = rb"from\s*\.|from\s+ansible|import.*ansible|importlib|__package__"
 _lock = threading.RLock()
 
 
 class Plugins:
-    """The plugins that templates can use in addition to provision's own."""
+    """The plugins that templates can use in addition to provision's own.
+
+    Attributes:
+        collection_folder: returns the folder of a collection's plugin, given its kind and name.
+    """
 
     def __init__(self) -> None:
+        self.collection_folder: Callable[[str, str], Path | None] = lambda kind, name: None
         self._projects: list[Path] = []
         self._configured: Mapping[str, Sequence[Path]] = {}
         self._local: dict[str, dict[str, Function]] = {}
@@ -84,6 +90,10 @@ class Plugins:
         return function or (_adapt(kind, fallback, _plain) if fallback else None)
 
     def _from_collection(self, kind: str, name: str) -> Function | None:
+        with _lock:
+            folder = self.collection_folder(kind, name) if _has_current_ansible() else None
+            if folder and (function := _standalone(kind, folder, name.split(".", 2)[2])):
+                return function
         loader = self.loader(kind)
         if loader is None:
             return None
@@ -168,12 +178,17 @@ def how_to_upgrade() -> str:
     return f"install a current ansible-core: {install_command('ansible')}"
 
 
+def _has_current_ansible() -> bool:
+    ansible = installed_ansible()
+    # Lookups of older versions evaluate any text that they receive, including text from nodes.
+    return bool(ansible and tuple(map(int, re.findall(r"\d+", ansible.version)[:2])) >= (2, 19))
+
+
 @functools.cache
 def _ansible_loaders() -> Any:
     """Import and return ansible-core's plugin loaders, or return None if it is not installed."""
     ansible = installed_ansible()
-    # Lookups of older versions evaluate any text that they receive, including text from nodes.
-    if ansible is None or tuple(map(int, re.findall(r"\d+", ansible.version)[:2])) < (2, 19):
+    if ansible is None or not _has_current_ansible():
         return None
     _add_import_path(ansible.site)
     loaders: Any = import_module("ansible.plugins.loader")
@@ -191,7 +206,7 @@ def _add_import_path(site: Path) -> None:
 def _functions(kind: str, file: Path) -> dict[str, Function]:
     """Return the filters or tests that a file defines, or none if it cannot be imported."""
     try:
-        plugins = getattr(getattr(_module(kind, file), _CLASSES[kind])(), f"{kind}s")()
+        plugins = _defined(kind, file)
     except Exception as error:  # noqa: BLE001 - the user's code may raise anything
         hint = ""
         if isinstance(error, ModuleNotFoundError) and str(error.name).startswith("ansible"):
@@ -203,6 +218,25 @@ def _functions(kind: str, file: Path) -> dict[str, Function]:
         for name, function in plugins.items()
         if "." not in name
     }
+
+
+@functools.cache
+def _standalone(kind: str, folder: Path, name: str) -> Function | None:
+    """Return a collection's filter or test if its file needs nothing of ansible-core.
+
+    Importing ansible-core's loader takes longer than running a short role.
+    """
+    entry = re.compile(rf"""['"]{re.escape(name)}['"]\s*:""".encode())
+    with contextlib.suppress(Exception):  # The loader then reports the error.
+        (file,) = (file for file in folder.glob("*.py") if entry.search(file.read_bytes()))
+        if not re.search(_NEEDS_ANSIBLE, file.read_bytes()):
+            return _adapt(kind, _defined(kind, file)[name], _plain)
+    return None
+
+
+@functools.cache
+def _defined(kind: str, file: Path) -> Mapping[str, Function]:
+    return dict(getattr(getattr(_module(kind, file), _CLASSES[kind])(), f"{kind}s")())
 
 
 def _module(kind: str, file: Path) -> ModuleType:
@@ -316,8 +350,8 @@ def option_from_facts(names: Iterable[str], variables: Mapping[str, Any]) -> str
     Parameters:
         names: The variables that the plugin reads as options.
     """
-    facts = variables.get("ansible_facts") or {}
-    options = (name for name in sorted(names) if name in variables)
+    options = [name for name in sorted(names) if name in variables]
+    facts = (options and variables.get("ansible_facts")) or {}
     return next((name for name in options if name.removeprefix("ansible_") in facts), None)
 
 

@@ -120,3 +120,35 @@ def test_an_undefined_value_inside_a_term_fails_only_on_use(tmp_path: Path) -> N
     """
     result = play(tmp_path, tasks, "-i", "one,")
     assert "ok=1" in result.stdout and "'absent' is undefined" in result.stdout, result.stdout
+
+
+STANDALONE_FILTERS = """
+import sys
+
+class FilterModule:
+    def filters(self):
+        return {"loaded": lambda name: name in sys.modules, "moved": lambda name: "old"}
+"""
+
+
+def test_ansible_is_imported_only_for_filters_that_need_it(tmp_path):
+    collection = tmp_path / "collections/ansible_collections/my/tools"
+    files = {
+        "plugins/filter/plain.py": STANDALONE_FILTERS,
+        "plugins/filter/relative.py": (
+            "def word(value):\n    from ..module_utils.words import WORD\n    return WORD\n"
+            "class FilterModule:\n    def filters(self):\n        return {'word': word}\n"
+        ),
+        "plugins/module_utils/words.py": "WORD = 'new'",
+        "meta/runtime.yml": "plugin_routing: {filter: {moved: {redirect: my.tools.word}}}",
+    }
+    for name, text in files.items():
+        (collection / name).parent.mkdir(parents=True, exist_ok=True)
+        (collection / name).write_text(text)
+    for condition in (
+        "not 'ansible' | my.tools.loaded",
+        "1 | my.tools.word == 'new'",
+        "1 | my.tools.moved == 'new'",
+    ):
+        result = play(tmp_path, f'[assert: {{that: "{condition}"}}]', "-i", "one,")
+        assert result.returncode == 0, result.stdout + result.stderr
