@@ -4,7 +4,7 @@
     benchmarks/converged.py [--rounds N] [--nodes N] [--only-ssh]
 
 The contenders are ansible-core with pipelining, ansible-core with Mitogen, pyinfra, and provision
-with each SSH client. The lower bound is ``ssh host true`` on all nodes at once. All contenders use
+with each SSH client. ``ssh host true`` on all nodes at once shows the logins. All contenders use
 the same nodes and take turns in one run.
 """
 
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import argparse
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 from common import peers
@@ -34,7 +35,12 @@ def undo(bench_nodes: Nodes) -> None:
 def against_ssh(bench_nodes: Nodes) -> list[Contender]:
     provision = peers.provision(bench_nodes.inventory(), PLAYBOOK)
     bare_ssh = peers.bare_ssh(bench_nodes.ssh_config, bench_nodes.names)
-    return [provision, peers.with_paramiko(provision), bare_ssh]
+    return [
+        peers.keeping_logins(provision, bench_nodes.directory),
+        replace(provision, name="provision, new logins"),
+        peers.with_paramiko(provision),
+        bare_ssh,
+    ]
 
 
 def nothing_to_change(bench_nodes: Nodes, rounds: int) -> None:
@@ -43,8 +49,10 @@ def nothing_to_change(bench_nodes: Nodes, rounds: int) -> None:
     contenders = [
         *against_ssh(bench_nodes),
         peers.pyinfra(bench_nodes.pyinfra_inventory(), DEPLOY),
-        peers.ansible(inventory, PLAYBOOK, forks, mitogen=True),
-        peers.ansible(inventory, PLAYBOOK, forks),
+        peers.keeping_logins(
+            peers.ansible(inventory, PLAYBOOK, forks, mitogen=True), bench_nodes.directory
+        ),
+        peers.keeping_logins(peers.ansible(inventory, PLAYBOOK, forks), bench_nodes.directory),
     ]
     fewer_rounds = {"ansible, pipelining": min(3, rounds), "ansible with Mitogen": min(3, rounds)}
     figures = interleaved(contenders, rounds, rounds_of=fewer_rounds)
@@ -55,9 +63,8 @@ def everything_to_change(bench_nodes: Nodes, rounds: int) -> None:
     inventory = bench_nodes.inventory()
 
     def with_undo(contender: Contender) -> Contender:
-        return Contender(
-            contender.name, contender.argv, contender.env, None, lambda: undo(bench_nodes)
-        )
+        contender = peers.keeping_logins(contender, bench_nodes.directory)
+        return replace(contender, before=lambda: undo(bench_nodes))
 
     contenders = [
         with_undo(peers.provision(inventory, PLAYBOOK)),

@@ -13,6 +13,8 @@ import argparse
 import json
 import os
 import statistics
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -30,6 +32,8 @@ DEBOPS_ROLES = (
     "postgresql_server",
     "sudo",
 )
+LONG_ROLES = ("nginx", "pki")
+"""Roles with more than 50 tasks."""
 ANSIBLE, MITOGEN = "ansible, pipelining", "ansible with Mitogen"
 
 
@@ -47,19 +51,54 @@ def contenders(bench_nodes: Nodes, playbook: Path) -> list[Contender]:
         peers.ansible(inventory, playbook, mitogen=True),
         peers.ansible(inventory, playbook),
     )
-    return [replace(runner, env={**runner.env, **shared}) for runner in runners]
+    return [
+        peers.keeping_logins(replace(runner, env={**runner.env, **shared}), bench_nodes.directory)
+        for runner in runners
+    ]
 
 
 def converged(bench_nodes: Nodes, role: str, rounds: int) -> dict[str, Measurements]:
     playbook = bench_nodes.directory / "role.yml"
-    secrets = {"secret": str(bench_nodes.directory / "secret")}  # DebOps stores passwords there.
+    # DebOps stores passwords in that folder, and could request public certificates.
+    variables = {"secret": str(bench_nodes.directory / "secret"), "pki_acme": False}
     playbook.write_text(
-        json.dumps([{"hosts": "all", "become": True, "vars": secrets, "roles": [role]}])
+        json.dumps([{"hosts": "all", "become": True, "vars": variables, "roles": [role]}])
     )
     runners = contenders(bench_nodes, playbook)
     for _ in range(2):  # Some roles need the facts that their first run has left.
         measure_once(runners[0])
     return interleaved(runners, rounds, warm_up=False, rounds_of={ANSIBLE: 1, MITOGEN: 1})
+
+
+@contextmanager
+def prepared_nodes(count: int) -> Iterator[Nodes]:
+    with nodes(count) as bench_nodes:
+        measure_once(peers.provision(bench_nodes.inventory(), peers.HERE / "plays" / "prepare.yml"))
+        # DebOps leaves these packages to other roles.
+        install = [peers.PROVISION, "run", "all", "-i", bench_nodes.inventory(), "-m", "apt"]
+        measure_once(Contender("packages", [*install, "-a", "name=acl,python3-psycopg2"]))
+        # Ansible has only one round, which must not include its logins.
+        measure_once(contenders(bench_nodes, peers.HERE / "plays" / "hello.yml")[-1])
+        yield bench_nodes
+
+
+def compare(
+    bench_nodes: Nodes, roles: dict[str, str], rounds: int
+) -> tuple[dict[str, Measurements], dict[str, str]]:
+    """Return each tool's total for some roles, and the ratios."""
+    results = {name: converged(bench_nodes, role, rounds) for name, role in roles.items()}
+    details = {}
+    for tool in (ANSIBLE, MITOGEN):
+        ratios = {name: row[tool].wall / row["provision"].wall for name, row in results.items()}
+        details[f"{tool}: median ratio"] = f"{statistics.median(ratios.values()):.1f}"
+        details[f"{tool}: ratio per role"] = ", ".join(f"{n} {r:.1f}" for n, r in ratios.items())
+    totals = {}
+    for tool in ("provision", MITOGEN, ANSIBLE):
+        rows = [row[tool] for row in results.values()]
+        totals[tool] = replace(
+            rows[0], wall=sum(r.wall for r in rows), cpu=sum(r.cpu for r in rows)
+        )
+    return totals, details
 
 
 def main() -> None:
@@ -68,36 +107,21 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("folders", nargs="*", type=Path, metavar="ROLE_FOLDER")
     options = parser.parse_args()
-    roles = {folder.resolve().name: str(folder.resolve()) for folder in options.folders}
-    roles = roles or {name: f"debops.debops.{name}" for name in DEBOPS_ROLES}
-    with nodes(options.nodes) as bench_nodes:
-        measure_once(peers.provision(bench_nodes.inventory(), peers.HERE / "plays" / "prepare.yml"))
-        # DebOps leaves these packages to other roles.
-        install = [peers.PROVISION, "run", "all", "-i", bench_nodes.inventory(), "-m", "apt"]
-        measure_once(Contender("packages", [*install, "-a", "name=acl,python3-psycopg2"]))
-        if not options.folders:
-            runners = contenders(bench_nodes, peers.HERE / "plays" / "library.yml")[:2]
-            title = f"40 tasks of a module from library/, {options.nodes} nodes"
-            save("library", title, interleaved(runners, options.rounds))
-        results = {
-            name: converged(bench_nodes, role, options.rounds) for name, role in roles.items()
-        }
-    details = {}
-    for tool in (ANSIBLE, MITOGEN):
-        ratios = {name: row[tool].wall / row["provision"].wall for name, row in results.items()}
-        details[f"{tool}: median ratio"] = f"{statistics.median(ratios.values()):.1f}"
-        details[f"{tool}: ratio per role"] = ", ".join(f"{n} {r:.1f}" for n, r in ratios.items())
     if options.folders:
+        roles = {folder.resolve().name: str(folder.resolve()) for folder in options.folders}
+        with prepared_nodes(options.nodes) as bench_nodes:
+            _, details = compare(bench_nodes, roles, options.rounds)
         print(*(f"{what}: {value}" for what, value in details.items()), sep="\n")
         return
-    totals = {}
-    for tool in ("provision", MITOGEN, ANSIBLE):
-        rows = [row[tool] for row in results.values()]
-        totals[tool] = replace(
-            rows[0], wall=sum(r.wall for r in rows), cpu=sum(r.cpu for r in rows)
-        )
-    title = f"{len(roles)} roles of DebOps, nothing to change, {options.nodes} nodes"
-    save("public", title, totals, details)
+    for result, kind, names in (("public", "short", DEBOPS_ROLES), ("long", "long", LONG_ROLES)):
+        with prepared_nodes(options.nodes) as bench_nodes:
+            if names is DEBOPS_ROLES:
+                runners = contenders(bench_nodes, peers.HERE / "plays" / "library.yml")[:2]
+                title = f"40 tasks of a module from library/, {options.nodes} nodes"
+                save("library", title, interleaved(runners, options.rounds))
+            roles = {name: f"debops.debops.{name}" for name in names}
+            title = f"{len(roles)} {kind} roles of DebOps, nothing to change, {options.nodes} nodes"
+            save(result, title, *compare(bench_nodes, roles, options.rounds))
 
 
 if __name__ == "__main__":

@@ -21,6 +21,7 @@ TARGETS = {
     "converged": "bench-converged",
     "changing": "bench-converged",
     "public": "bench-public",
+    "long": "bench-public",
     "library": "bench-public",
     "latency": "bench-latency",
     "hosts": "bench-hosts",

@@ -80,8 +80,9 @@ def measure_once(contender: Contender) -> Sample:
         contender.before()
     with tempfile.TemporaryFile() as output, tempfile.TemporaryDirectory() as scratch:
         env = {**os.environ, **contender.env, "BENCH_SCRATCH": scratch}
-        # Ansible must not reuse connections of the previous round.
-        env["ANSIBLE_SSH_CONTROL_PATH_DIR"] = scratch
+        # Ansible must not reuse connections of the previous round, unless all tools do.
+        if "ANSIBLE_SSH_ARGS" not in contender.env:
+            env["ANSIBLE_SSH_CONTROL_PATH_DIR"] = scratch
         # Installed programs have cached byte code, so all contenders may use it.
         env.pop("PYTHONDONTWRITEBYTECODE", None)
         started = time.perf_counter()

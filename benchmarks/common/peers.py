@@ -70,6 +70,16 @@ def with_paramiko(contender: Contender) -> Contender:
     return replace(contender, name=f"{contender.name} with Paramiko", argv=argv)
 
 
+def keeping_logins(contender: Contender, sockets: Path) -> Contender:
+    """Return a contender with the SSH settings that keep its logins from round to round."""
+    settings = {
+        "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=10m",
+        "ANSIBLE_SSH_CONTROL_PATH_DIR": str(sockets),
+        "ANSIBLE_HOST_KEY_CHECKING": "1",
+    }
+    return replace(contender, env={**contender.env, **settings})
+
+
 def bare_ssh(ssh_config: Path, hosts: Sequence[str]) -> Contender:
     """Return a contender that runs ``ssh host true`` on all hosts at once, as a lower bound."""
     script = "".join(f"ssh -F {ssh_config} {host} true & " for host in hosts) + "wait"
