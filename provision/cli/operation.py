@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from provision.cli.context import settings
-from provision.cluster.act.steps import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
+    from provision.cluster.act.steps import Step
     from provision.cluster.cluster import Cluster
     from provision.cluster.operation import Operation
     from provision.cluster.survey.consent import Consent
