@@ -1,5 +1,6 @@
 # `git` with branches, tags, commits, local changes, shallow and bare clones, archives and
-# `separate_git_dir`.
+# `separate_git_dir`. Only a unit test moves a shallow clone from a tag to a branch, because that
+# crashes ansible-core 2.19.15.
 - hosts: web1
   gather_facts: false
   vars:
@@ -95,7 +96,7 @@
           register: r38
         - git: {repo: "file://{{src}}", dest: "{{work}}/c2", depth: 1}
           register: r39
-        - git: {repo: "file://{{src}}", dest: "{{work}}/c4", depth: 1, version: main}
+        - git: {repo: "file://{{src}}", dest: "{{work}}/c3", depth: 1, version: main}
           register: r40
     - copy:
         dest: "{{ work }}/results"

@@ -73,6 +73,8 @@ def test_git_supports_shallow_bare_and_separate_repositories(
     call("git", version="v1", **shallow)
     assert git(tmp_path / "s", "log", "--oneline").count("\n") == 0
     assert call("git", version="main", **shallow)["changed"]
+    assert git(tmp_path / "s", "branch", "--show-current") == "main"
+    assert (tmp_path / "s" / "f").read_text() == "two"
     assert git(tmp_path / "s", "rev-parse", "--is-shallow-repository") == "true"
     bare = {"repo": str(source), "dest": str(tmp_path / "b"), "bare": True}
     assert call("git", **bare)["changed"] and not call("git", **bare)["changed"]
