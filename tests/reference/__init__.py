@@ -18,7 +18,6 @@ from tests.compat.case import all_cases
 from tests.differential.differences import all_differences
 from tests.reference import commands, environment, project_file
 from tests.reference.markdown import NOTE, replace_table, table
-from tests.soak import results
 
 _LEVELS = ("play", "role", "block", "task", "handler")
 
@@ -27,7 +26,6 @@ def pages(root: Path) -> dict[Path, str]:
     """Return the content of each generated page by its path."""
     folder = root / "docs" / "reference"
     runner, compatibility = folder / "runner.md", folder / "compatibility.md"
-    reliability = folder / "reliability.md"
     return {
         folder / "commands.md": "\n".join(commands.page()) + "\n",
         folder / "provision-yaml.md": "\n".join(project_file.page()) + "\n",
@@ -37,7 +35,6 @@ def pages(root: Path) -> dict[Path, str]:
         folder / "filters.md": "\n".join(_filters()) + "\n",
         runner: _with_settings(runner.read_text(encoding="utf-8")),
         compatibility: _with_differences(compatibility.read_text(encoding="utf-8")),
-        reliability: _with_results(reliability.read_text(encoding="utf-8")),
     }
 
 
@@ -163,14 +160,6 @@ def _with_differences(page: str) -> str:
 def _with_settings(page: str) -> str:
     settings = ((f"`{s.key}`", f"`[{s.section}]`", f"`{s.variable}`", s.doc) for s in SETTINGS)
     return replace_table(page, "settings", ("setting", "section", "variable", "as"), settings)
-
-
-def _with_results(page: str) -> str:
-    outcomes = results.read()
-    faults = results.rows(outcomes, lambda outcome: outcome.fault)
-    page = replace_table(page, "faults", ("fault", *results.COLUMNS), faults)
-    commands = results.rows(outcomes, lambda outcome: outcome.during)
-    return replace_table(page, "commands", ("command or operation", *results.COLUMNS), commands)
 
 
 def _anchor(fqcn: str) -> str:

@@ -15,8 +15,11 @@ from tests.soak.cluster import SoakCluster, SoakFailure
 from tests.soak.kills import run_life_cycle_with_kills
 from tests.soak.model import KINDS, Limits, initial_state
 from tests.soak.plan import parse, plan
-from tests.soak.results import RESULTS, Outcome, append
+from tests.soak.results import Outcome, append
 from tests.soak.run import soak
+
+RESULTS = "faults.jsonl"
+"""The file beside the log that has the outcome of each fault."""
 
 
 @click.command()
@@ -47,12 +50,6 @@ from tests.soak.run import soak
     "--json", "report", type=click.Path(path_type=Path), help="Write the result to a file."
 )
 @click.option(
-    "--results",
-    type=click.Path(path_type=Path),
-    default=RESULTS,
-    help="Append the outcome of each fault to this file. The documentation uses the default.",
-)
-@click.option(
     "--lives",
     type=int,
     default=0,
@@ -73,7 +70,6 @@ def main(
     minutes: float | None,
     only_plan: bool,
     report: Path | None,
-    results: Path,
     lives: int,
     **machines: object,
 ) -> None:
@@ -88,7 +84,7 @@ def main(
     signal.signal(signal.SIGINT, signal.default_int_handler)
     chosen_seed = random.SystemRandom().randrange(10_000) if seed is None else seed
     if lives:
-        _run_life_cycles(chosen_seed, lives, cluster, folder, results)
+        _run_life_cycles(chosen_seed, lives, cluster, folder)
         return
     start = initial_state(Limits(least=min(3, nodes), most=most), nodes)
     try:
@@ -118,7 +114,7 @@ def main(
             completed=resume,
             seconds=seconds,
             progress=click.echo,
-            report=lambda outcome: append(outcome, results),
+            report=lambda outcome: append(outcome, work_folder / RESULTS),
         )
         if report is not None:
             report.write_text(json.dumps(result.document(), indent=2) + "\n")
@@ -131,7 +127,7 @@ def main(
         raise click.ClickException(f"seed {chosen_seed}: checks failed or writes were lost")
 
 
-def _run_life_cycles(seed: int, lives: int, name: str, folder: Path | None, results: Path) -> None:
+def _run_life_cycles(seed: int, lives: int, name: str, folder: Path | None) -> None:
     """Create, change and remove several small clusters in turn, and kill every command."""
     failures = []
     for number in range(seed, seed + lives):
@@ -139,15 +135,12 @@ def _run_life_cycles(seed: int, lives: int, name: str, folder: Path | None, resu
         work_folder.mkdir(parents=True)
         cluster = SoakCluster(work_folder, f"{name}-{number}", work_folder / "soak.log")
         outcomes: list[Outcome] = []
-
-        def report(outcome: Outcome, outcomes: list[Outcome] = outcomes) -> None:
-            outcomes.append(outcome)
-            append(outcome, results)
-
         try:
-            run_life_cycle_with_kills(cluster, number, report)
+            run_life_cycle_with_kills(cluster, number, outcomes.append)
         except SoakFailure as failure:
             failures.append(f"seed {number}: {failure}")
+        for outcome in outcomes:
+            append(outcome, work_folder / RESULTS)
         click.echo(f"seed {number}: {len(outcomes)} kills, log: {cluster.log}")
     if failures:
         raise click.ClickException("\n".join(failures))

@@ -486,7 +486,7 @@ FAULTS: Mapping[str, Fault] = {
     "module that prints 500 MB": Fault(flooding_module),
     "module that prints binary data": Fault(binary_module),
 }
-"""All faults by the names that docs/reference/reliability.md uses."""
+"""All faults by their names in plans and results."""
 
 
 def _up_command(soak: SoakCluster) -> list[str]:

@@ -22,7 +22,7 @@ KEPT = "kept"
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A command, and its name in the documentation."""
+    """A command, and its name in the results."""
 
     during: str
     arguments: Sequence[str]

@@ -26,7 +26,7 @@ from tests.soak.witness import RestartingWriter, writing
 LineProgress = Callable[[str], object]
 
 SERVICE_FAULTS = {"kill dockerd": "Docker Engine killed", "kill consul": "Consul killed"}
-"""Operations that are also faults, with their names in docs/reference/reliability.md."""
+"""Operations that are also faults, with their names in the results."""
 
 
 @dataclass(frozen=True, slots=True)

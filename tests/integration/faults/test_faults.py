@@ -1,4 +1,4 @@
-"""Cause each fault of docs/reference/reliability.md briefly, and run the repairs of `status`.
+"""Cause each fault of tests/soak/faults.py briefly, and run the repairs of `status`.
 
 The tests share one cluster. `make soak` causes the same faults for longer, while writers and
 services run.
