@@ -24,6 +24,7 @@ nav:
       - Stacks: stacks.md
       - Data: data.md
       - Backups: backups.md
+      - Recipes: recipes.md
       - Playbooks: playbooks.md
       - Test a role or playbook: testing.md
       - Molecule scenarios: molecule.md
