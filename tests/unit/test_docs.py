@@ -1,10 +1,11 @@
-"""The documentation names only commands, settings, messages and tests that exist."""
+"""The documentation names only commands, settings, messages, files and functions that exist."""
 
 from __future__ import annotations
 
 import ast
 import re
 import shlex
+from functools import cache
 from pathlib import Path
 
 import click
@@ -12,6 +13,7 @@ import pytest
 import yaml
 
 from provision.cli.app import cli, run
+from provision.cli.known_settings import SETTINGS
 from provision.cluster.project.project_file import FILE, read_project_file, role_variables
 
 ROOT = Path(__file__).parents[2]
@@ -26,6 +28,26 @@ PAGES = [
     *sorted(set(REFERENCE.glob("*.md")) - {REFERENCE / "commands.md"}),
     *ROLE_PAGES,
 ]
+CURRENT_PAGES = [
+    ROOT / "CONTRIBUTING.md",
+    *sorted((ROOT / "tests").glob("*/README.md")),
+    *(page for page in PAGES if page.stem not in ("release-changes", "environment", "filters")),
+]
+"""The pages about today's source, without generated lists of other programs' names."""
+SOURCE_FOLDERS = (
+    ".ci", "benchmarks", "ci", "images", "inventory", "playbooks", "provision", "requirements",
+    "scripts", "templates", "tests",
+)  # fmt: skip
+NOT_IN_SOURCE = (
+    # Settings of other programs
+    r"vm\.max_map_count|proxy_pass|(read|write)_timeout|connect_kwargs|(Dynamic|Remote)Forward"
+    # Prefixes, and names that are composed at run time or by the build
+    r"|\w+_|container_(capabilities|cgroupns_mode|command|env|privileged|systemd|tmpfs|volumes)"
+    r"|provision/_data/.*|provision/debian-RELEASE"
+    # Examples and placeholders
+    r"|hello_web|CLUSTER_(NAME|PLATFORM)"
+)
+"""Names that pages may use although the source does not have them."""
 
 COMMAND = r"(?:^    |^(?:    )?\$ |\s# )(provision (?!\w+: )[^|<\n]*)$"
 """A command in a block of code, after a prompt, or in a comment of an example."""
@@ -100,24 +122,84 @@ def test_each_message_on_the_page_of_errors_is_in_the_source() -> None:
     assert [part for part in parts if part not in texts] == []
 
 
-@pytest.mark.parametrize("page", ["CONTRIBUTING.md", "docs/reference/design.md"])
-def test_files_that_developers_should_read_exist(page: str) -> None:
-    text = (ROOT / page).read_text(encoding="utf-8")
-    files = re.findall(r"`((?:provision|playbooks|tests)/[\w/.]+)`", text)
-    assert files
-    assert [file for file in files if "NAME" not in file and not (ROOT / file).exists()] == []
+@pytest.mark.parametrize("page", CURRENT_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
+def test_files_and_functions_that_a_page_names_exist(page: Path) -> None:
+    assert _unknown_names(page.read_text(encoding="utf-8")) == []
 
 
-def test_each_claim_on_the_security_page_names_a_test_that_exists() -> None:
+@pytest.mark.parametrize(
+    "name",
+    [
+        "provision/cli/vanished.py",
+        "playbooks/vanished/*.yml",
+        "vanished.py",
+        "_is_repairable",
+        "is_repairable",  # exists only as an old name
+        "test_that_has_vanished",
+        "Engine.vanished_method",
+        "VanishedClass",
+        "vanished_function(view, node)",
+        "make vanished",
+    ],
+)
+def test_a_name_that_does_not_exist_is_found(name: str) -> None:
+    assert _unknown_names(f"See `provision/cli/up.py`, `NodePlan` and `{name}`.") == [name]
+
+
+@pytest.mark.parametrize(
+    ("page", "end"), [("security.md", None), ("reliability.md", "## Results of")]
+)
+def test_each_claim_names_a_test_that_exists(page: str, end: str | None) -> None:
     tests = "".join(file.read_text(encoding="utf-8") for file in (ROOT / "tests").rglob("*.py"))
-    rows = re.findall(r"^\| (.+) \| (.+) \|$", (REFERENCE / "security.md").read_text(), re.M)
-    claims = [row for row in rows if row[0] not in {"claim", "---"}]
+    text = (REFERENCE / page).read_text(encoding="utf-8")
+    rows = re.findall(r"^\| (.+) \| (.+) \|$", text[: text.index(end)] if end else text, re.M)
+    claims = [row for row in rows if row[0] not in {"claim", "promise", "---"}]
     assert claims
     for claim, evidence in claims:
         names = re.findall(r"`(test_\w+)`", evidence)
         assert names, claim
         for name in names:
             assert re.search(rf"^def {name}\(", tests, re.M), f"{claim}: there is no {name}"
+
+
+def _unknown_names(text: str) -> list[str]:
+    """Return the files, identifiers and make targets in backticks that the source lacks."""
+    prose = re.sub(r"(?s)```.*?```|<!-- \w+: begin -->.*?<!-- \w+: end -->", "", text)
+    spans = re.findall(r"`([^`]+)`", prose)
+    return [span for span in spans if not re.fullmatch(NOT_IN_SOURCE, span) and _is_unknown(span)]
+
+
+def _is_unknown(span: str) -> bool:
+    if re.fullmatch(rf"(?:docs|{'|'.join(SOURCE_FOLDERS)})/[\w/.*-]+", span):
+        return not any(ROOT.glob(span.replace("NAME", "*")))
+    if re.fullmatch(r"[\w/]+\.py", span):
+        return not any(file.match(span) for file in _source_files())
+    if target := re.match(r"make ([a-z-]+)", span):
+        makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
+        return target[1] not in " ".join(re.findall(r"^([a-z -]+):", makefile, re.M)).split()
+    if identifier := re.fullmatch(r"@?([A-Za-z_][\w.]*)(?:\(.*\))?", span):
+        words = set(re.findall(r"\w+", identifier[1]))
+        return not words <= _source_words() and not (ROOT / span).exists()
+    return False
+
+
+@cache
+def _source_files() -> list[Path]:
+    files = [file for folder in SOURCE_FOLDERS for file in (ROOT / folder).rglob("*")]
+    files += [ROOT / name for name in ("Makefile", "Vagrantfile", "pyproject.toml")]
+    return [file for file in files if file.is_file() and file.suffix not in (".md", ".pyc")]
+
+
+@cache
+def _source_words() -> set[str]:
+    """Return the words of today's source, without the names that only earlier releases had."""
+    excluded = (ROOT / "provision" / "old_names", ROOT / "tests" / "contract", Path(__file__))
+    return {setting.variable for setting in SETTINGS} | {
+        word
+        for file in _source_files()
+        if not any(file.is_relative_to(path) for path in excluded)
+        for word in re.findall(r"\w+", f"{file.name} {file.read_text('utf-8', 'ignore')}")
+    }
 
 
 def _role_variables() -> set[str]:
