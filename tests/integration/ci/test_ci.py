@@ -1,4 +1,4 @@
-"""Run the shell commands of the files in ci/, with provision installed by `uv tool install`.
+"""Run the shell commands of ci/ and docs/recipes.md, with provision installed by `uv tool install`.
 
 The tests share one cluster of one node and depend on their order.
 """
@@ -11,9 +11,10 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 import uuid
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree as ET
@@ -23,10 +24,13 @@ import pytest
 import yaml
 
 from tests.software import SOFTWARE
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[3]
+BUSYBOX = "127.0.0.1:1/busybox:1"
+READ_SECRET = "provision deploy exec shop_app busybox cat /run/secrets/db_password"
 DECLARATION = """
 nodes: 1
 cpus: 1
@@ -56,8 +60,8 @@ class Job:
     programs: Path
     cluster: str
 
-    def run(self, command: str, variables: Mapping[str, str], *, expect: int = 0) -> None:
-        """Run a shell command of a CI file with the variables that the CI system sets."""
+    def run(self, command: str, variables: Mapping[str, str], *, expect: int = 0) -> str:
+        """Run a shell command with the variables that the CI system sets; return its output."""
         path = os.pathsep.join([str(self.programs), os.environ["PATH"]])
         result = subprocess.run(
             ["sh", "-ec", command],
@@ -69,6 +73,7 @@ class Job:
         )
         output = f"{result.stdout[-6000:]}\n{result.stderr[-3000:]}"
         assert result.returncode == expect, f"{command}: exit code {result.returncode}\n{output}"
+        return result.stdout
 
 
 @pytest.fixture(scope="module")
@@ -155,6 +160,96 @@ def test_one_run_applies_an_edit_of_the_project_file(job: Job) -> None:
     file.write_text(file.read_text().replace("networks: [", "networks: [{name: second}, "))
     job.run("provision plan --exit-on-change", {}, expect=3)
     job.run("provision bootstrap && provision plan --exit-on-change", {})
+
+
+def recipe(title: str) -> list[str]:
+    """Return the blocks of code in a section of the recipes, with an image that the node has."""
+    page = (ROOT / "docs" / "recipes.md").read_text(encoding="utf-8")
+    section = page.split(f"\n## {title}\n")[1].partition("\n## ")[0]
+    return re.findall(r"(?s)```\w+\n(.*?)```", re.sub(r"image: \S+", f"image: {BUSYBOX}", section))
+
+
+@pytest.fixture(scope="module")
+def busybox(job: Job) -> None:
+    pack = f"provision image pack {BUSYBOX} --deb busybox-static --link /bin/sh:/bin/busybox"
+    job.run(f"{pack} -o busybox.tar && provision image push busybox.tar", {})
+
+
+@pytest.fixture
+def password_store(job: Job) -> Iterator[dict[str, str]]:
+    """Create an empty store of `pass`, and return the variables that select it."""
+    # The path of gpg-agent's socket has to be short.
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
+        variables = {"GNUPGHOME": folder, "PASSWORD_STORE_DIR": f"{folder}/store"}
+        try:
+            key = "gpg --batch --passphrase '' --quick-generate-key shop future-default"
+            job.run(f"{key} && pass init shop", variables)
+            yield variables
+        finally:
+            job.run("gpgconf --kill all", variables)
+
+
+@pytest.mark.usefixtures("busybox")
+def test_the_periodic_job_of_the_recipes_repeats_and_is_healthy_between_runs(job: Job) -> None:
+    compose, commands = recipe("Run a periodic job")
+    deploy, logs = commands.splitlines()
+    file = job.folder / "compose.yaml"
+    file.write_text(compose)
+    assert job.run(commands, {}).count("report written") == 1
+    assert "jobs_report" in job.run("provision status", {})
+
+    file.write_text(compose.replace("1h", "11s").replace("written", "repeated"))
+    job.run(deploy, {})
+    eventually(lambda: job.run(logs, {}).count("report repeated") > 1, "the job has run again")
+
+    file.write_text(compose.replace("echo report written", "exit 1"))
+    job.run(f"{deploy} --timeout 20", {}, expect=2)
+    assert re.search("FAIL .*jobs_report", job.run("provision status", {}, expect=2))
+    job.run("provision deploy rm --yes jobs", {})
+
+
+@pytest.mark.usefixtures("busybox")
+def test_the_recipes_take_passwords_from_pass(
+    job: Job, password_store: dict[str, str], tmp_path: Path
+) -> None:
+    compose, deploy, backup = recipe("Take secrets from a password manager")
+    (job.folder / "compose.yaml").write_text(compose)
+    for _ in ("the first password", "a changed one"):
+        job.run("pass generate --force --no-symbols shop/db", password_store)
+        password = job.run("pass show shop/db", password_store).strip()
+        output = job.run(
+            f"exec 2>&1\n{deploy}provision docker service inspect shop_app", password_store
+        )
+        assert password not in output
+        assert job.run(READ_SECRET, {}) == password
+
+    job.run("pass rm --force shop/db", password_store)
+    assert "empty" in job.run(f"exec 2>&1\n{deploy}", password_store, expect=4)
+    assert job.run(READ_SECRET, {}) == password
+
+    variables = {**password_store, "RESTIC_REPOSITORY": str(tmp_path / "backups")}
+    job.run(f"pass generate shop/backups\n{backup}", variables)
+    assert json.loads(job.run("pass show shop/backups | restic snapshots --json -q", variables))
+    job.run("provision deploy rm --yes shop", {})
+
+
+@pytest.mark.usefixtures("busybox")
+def test_the_workflow_of_the_recipes_deploys_from_a_new_workspace(job: Job, tmp_path: Path) -> None:
+    grant, workflow = recipe("Deploy from CI")
+    secrets = {"PROVISION_PASSPHRASE": uuid.uuid4().hex, "DB_PASSWORD": uuid.uuid4().hex}
+    job.run(grant, secrets)
+    runner = replace(job, folder=tmp_path / "checkout")
+    runner.folder.mkdir()
+    for name in ("ci.cluster", "provision.yaml"):
+        shutil.copy(job.folder / name, runner.folder)
+    (runner.folder / "compose.yaml").write_text(recipe("Take secrets from a password manager")[0])
+
+    workflow = re.sub(r"\$\{\{ secrets\.(\w+) }}", lambda match: repr(secrets[match[1]]), workflow)
+    step = yaml.safe_load(workflow)["jobs"]["deploy"]["steps"][-1]
+    variables = {**step["env"], "XDG_STATE_HOME": str(tmp_path / "state")}
+    runner.run(f"unset PROVISION_CLUSTER\n{step['run']}", variables)
+    assert job.run(READ_SECRET, {}) == secrets["DB_PASSWORD"]
+    job.run("provision deploy rm --yes shop", {})
 
 
 def test_jenkins_job_reports_the_line_that_failed_and_removes_the_cluster(job: Job) -> None:
