@@ -22,6 +22,7 @@ import click
 from provision import text_files
 from provision.agent.spec import FALSE_WORDS, TRUE_WORDS
 from provision.cli.known_settings import (
+    AS_ANSIBLE_SETTINGS,
     SETTINGS,
     UNUSED_VARIABLES,
     Setting,
@@ -67,10 +68,6 @@ _CONNECTION_VARIABLES = {
     "ssh_extra_args": "ansible_ssh_extra_args",
 }
 """Maps settings to the equivalent inventory variables."""
-_REMOTE_TMP = Setting("defaults", "remote_tmp", "ANSIBLE_REMOTE_TMP", "text", "for foreign modules")
-_INJECT_FACTS = Setting(
-    "defaults", "inject_facts_as_vars", "ANSIBLE_INJECT_FACT_VARS", "flag", f"with {AS_ANSIBLE}"
-)
 _ROLES_PATH = ("~/.ansible/roles", "/usr/share/ansible/roles", "/etc/ansible/roles")
 
 
@@ -198,7 +195,7 @@ def read_settings(
     settings = AnsibleSettings(_find_file(environment, trust_folder))
     settings.as_ansible = _flag(environment.get(AS_ANSIBLE) or "no", f"${AS_ANSIBLE}")
     file_values = _read_file(settings.file) if settings.file else {}
-    used = (*SETTINGS, _REMOTE_TMP, *([_INJECT_FACTS] if settings.as_ansible else []))
+    used = (*SETTINGS, *(AS_ANSIBLE_SETTINGS if settings.as_ansible else ()))
     for setting in used:
         file_text = file_values.pop((setting.section, setting.key), None)
         text = environment.get(setting.variable)

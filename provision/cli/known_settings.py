@@ -70,6 +70,7 @@ SETTINGS = (
         ),
         ("remote_user", "text", "--user"),
         ("remote_port", "number", "the default port for connections"),
+        ("remote_tmp", "text", "the folder for temporary files of Ansible's modules"),
         ("private_key_file", "path", "--private-key"),
         ("transport", "text", "--connection"),
         ("interpreter_python", "text", "ansible_python_interpreter", "ANSIBLE_PYTHON_INTERPRETER"),
@@ -192,12 +193,23 @@ SETTINGS = (
     ),
 )
 
-# Settings for parts of Ansible that provision does not have, such as temporary files on nodes and
+AS_ANSIBLE_SETTINGS = (
+    Setting(
+        "defaults",
+        "inject_facts_as_vars",
+        "ANSIBLE_INJECT_FACT_VARS",
+        "flag",
+        "whether facts are variables too",
+    ),
+)
+"""Settings that apply only with $PROVISION_AS_ANSIBLE."""
+
+# Settings for parts of Ansible that provision does not have, such as retry files and
 # polling. They are ignored without a warning.
 _IRRELEVANT_BY_SECTION = {
     "defaults": """agnostic_become_prompt command_warnings cow_selection cowpath
         cowsay_enabled_stencils executable internal_poll_interval local_tmp localhost_warning
-        module_compression nocows pipelining poll_interval remote_tmp retry_files_save_path
+        module_compression nocows pipelining poll_interval retry_files_save_path
         show_task_path_on_failure syslog_facility use_persistent_connections""",
     "connection": "pipelining",
     "ssh_connection": """control_path control_path_dir pipelining scp_if_ssh sftp_batch_mode
