@@ -280,7 +280,9 @@ def _show_progress(
             return
         if fanout.sent != reported_bytes:
             reported_bytes = fanout.sent
-            progress("", f"sent {reported_bytes >> 20} of about {size >> 20} MiB")
+            # The size is an estimate, and an archive can be larger than its image.
+            total = f" of about {size >> 20}" if reported_bytes < size else ""
+            progress("", f"sent {reported_bytes >> 20}{total} MiB")
 
 
 _MAX_BUFFERED_CHUNKS = 16

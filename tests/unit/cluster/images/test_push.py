@@ -291,3 +291,12 @@ def test_a_pushed_image_is_local_although_it_has_a_digest(
     assert bool(registry_digest(Engine(fake.host), "web:1")) == is_present
     assert push_to_all(lab, source)["n"].error is None
     assert [registry_digest(Engine(fake.host), name) for name in ("web:1", version)] == ["", ""]
+
+
+@pytest.mark.parametrize(("sent", "line"), [(300, "300 of about 305"), (310, "310")])
+def test_progress_omits_an_estimate_that_was_too_low(sent, line):
+    lines, answers = [], iter([False, True])
+    fanout = SimpleNamespace(sent=sent << 20, is_complete=False)
+    finished = SimpleNamespace(wait=lambda _: next(answers))
+    pushing._show_progress(fanout, 305 << 20, finished, lambda _, text: lines.append(text))
+    assert lines == [f"sent {line} MiB"]
