@@ -151,6 +151,7 @@ def with_baked_images(
                     subscribers=subscribers,
                     record=record,
                     roles=roles,
+                    show_fallbacks=False,
                 ).image
             except PlaybookFailed:
                 if not roles.keys() & _ROLES:
@@ -185,6 +186,7 @@ def bake(
     force: bool = False,
     record: versions.Record | None = None,
     roles: Mapping[str, Path] | None = None,
+    show_fallbacks: bool = True,
 ) -> Baked:
     """Create the node image with Docker and Consul for a Debian release, unless it exists.
 
@@ -198,6 +200,7 @@ def bake(
         force: create the image again, for example to get newer packages.
         record: what the cluster runs for which the image is needed; None for a new cluster.
         roles: a project's copies that replace shipped roles.
+        show_fallbacks: False if the caller reports them itself.
 
     Raises:
         UsageError: the release does not exist.
@@ -237,7 +240,8 @@ def bake(
         cluster = _temporary_cluster(workspace, name, release, options, engine)
         try:
             with cluster.store.lock():
-                _install(cluster, software, roles, progress, subscribers)
+                reporting = {versions.REPORTS_FALLBACKS: not show_fallbacks}
+                _install(cluster, software | reporting, roles, progress, subscribers)
                 container = cluster.nodes[0].name
                 contents = execute(engine, container, ["sh", "-c", SURVEY_SCRIPT])
                 if Software.parse(contents).fallbacks:

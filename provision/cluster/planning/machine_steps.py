@@ -204,7 +204,11 @@ class Install(SetupStep):
     def run(self, setup: Setup, /) -> None:
         if self.asks_versions:
             versions.prepare(setup.cluster, setup.sessions)
-        variables = {"docker_warn_of_fallback": False, **setup.cluster.variables}
+        variables = {
+            "docker_warn_of_fallback": False,
+            versions.REPORTS_FALLBACKS: True,
+            **setup.cluster.variables,
+        }
         configure(setup.operation, self.playbook, self.names, variables=variables, wait=self.wait)
         if not self.names:
             replacement.put_back(setup.operation)

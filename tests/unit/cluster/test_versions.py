@@ -7,7 +7,9 @@ from pathlib import Path
 from typing import Any, cast
 
 import pytest
+import yaml
 
+from provision.cli.app import run
 from provision.cluster.cluster import Cluster
 from provision.cluster.images import bake
 from provision.cluster.machine import create
@@ -17,6 +19,7 @@ from provision.cluster.project.project_file import variables_file
 from provision.cluster.survey import versions
 from provision.errors import DataError, UsageError
 from provision.machines.driver import Endpoint, MachineSpec
+from provision.resources import resource
 from provision.transport.session import Sessions
 from provision.verify.checks.base import UNREACHABLE, Answer, ClusterView
 from tests.unit.cluster.static_cluster import static_cluster
@@ -97,8 +100,11 @@ def test_the_newest_version_is_remembered_while_its_node_is_down(lab: Lab) -> No
 
 def test_a_fallback_is_reported_until_it_is_replaced_or_accepted(lab: Lab) -> None:
     consul, docker = lab.up(FALLBACK, FALLBACK, FALLBACK)
-    assert "Consul 1.8.7 is Debian's package" in consul and "answers with HTTP 503" in consul
-    assert lab.up(DEBIAN, DEBIAN, DEBIAN) == versions.warnings(lab.cluster) == [consul, docker]
+    assert "Consul 1.8.7 is Debian's old package; `provision status`" in consul
+    assert all(len(f"warning: {line}") < 80 for line in (consul, docker))
+    assert lab.up(DEBIAN, DEBIAN, DEBIAN) == [consul, docker]
+    of_consul, of_docker = versions.warnings(lab.cluster)
+    assert "answers with HTTP 503" in of_consul and "Docker may be old" in of_docker
     assert lab.up(docker_source="distribution") == lab.up() == [consul]
     assert lab.up(*[release("1.10.12")] * 3) == []
 
@@ -242,3 +248,32 @@ def test_a_new_machine_learns_what_an_old_cluster_runs(
     with pytest.raises(InterruptedError):
         create.create(tmp_path, "lab", machine, progress=print)
     assert lab.variables["consul_remembered"]["version"] == "1.8.7"
+
+
+@pytest.mark.parametrize("role", ["docker", "consul"])
+@pytest.mark.parametrize(
+    ("source", "is_reported"), [("auto", True), ("auto", False), ("distribution", True)]
+)
+def test_roles_omit_only_a_fallback_that_the_command_reports(
+    tmp_path, capfd, role, source, is_reported
+):
+    tasks = yaml.safe_load(resource("playbooks", "roles", role, "tasks", "source.yml").read_text())
+    note = f"{role.title()} from"
+    variables = {
+        f"{role}_source": source,
+        f"{role}_chosen_source": "distribution",
+        "docker_is_fallback": source == "auto",
+        "consul_needs_program": True,
+        **dict.fromkeys(
+            ("docker_shown_url", "consul_probe_failure", "consul_installed_version"), ""
+        ),
+        **dict.fromkeys(
+            ("docker_warn_of_fallback", "consul_cluster", "consul_follows_cluster"), False
+        ),
+        **({versions.REPORTS_FALLBACKS: True} if is_reported else {}),
+    }
+    shown = [task for task in tasks if note in str(task.get("ansible.builtin.debug"))]
+    play = {"hosts": "all", "gather_facts": False, "vars": variables, "tasks": shown}
+    (tmp_path / "site.yml").write_text(yaml.safe_dump([play]))
+    assert run(["play", str(tmp_path / "site.yml"), "-i", "a,", "-c", "local"]) == 0
+    assert (note not in capfd.readouterr().out) == (is_reported and source == "auto")

@@ -30,11 +30,15 @@
   ansible.builtin.debug:
     msg: >-
       Consul from {{ consul_chosen_source }}:
-      {{ consul_probe_failure if consul_source == 'auto' and consul_chosen_source == 'distribution' and not consul_cluster
+      {{ consul_probe_failure if consul_is_fallback | bool
          else consul_shown_url ~ ' has ' ~ consul_chosen_version if consul_chosen_source == 'release'
          else consul_chosen_version ~ ', as on the other nodes' if consul_follows_cluster | bool
          else 'as set by consul_source' }}
-  when: consul_needs_program | bool and (not consul_installed_version or consul_installed_version != consul_chosen_version)
+  vars:
+    consul_is_fallback: "{{ consul_source == 'auto' and consul_chosen_source == 'distribution' and not consul_cluster }}"
+  when:
+    - consul_needs_program | bool and (not consul_installed_version or consul_installed_version != consul_chosen_version)
+    - not (consul_is_fallback | bool and provision_reports_fallbacks | default(false))
 
 - name: Install from a release
   ansible.builtin.include_tasks: release.yml

@@ -45,6 +45,7 @@
            if docker_chosen_source == 'docker-ce' and docker_other_entries
          else 'Docker from ' ~ ('the distribution' if docker_chosen_source == 'distribution' else docker_shown_url)
            ~ ': ' ~ docker_reason }}
+  when: not (docker_is_fallback | bool and provision_reports_fallbacks | default(false))
   vars:
     docker_reason: >-
       {{ 'as set by docker_source' if docker_source != 'auto'
