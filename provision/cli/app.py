@@ -79,6 +79,13 @@ HEADINGS: dict[str, Table] = {
 
 COMMANDS = {name: entry for table in HEADINGS.values() for name, entry in table.items()}
 
+SHORTCUTS = {
+    "backup": "cluster backup",
+    "restore": "cluster restore",
+    "logs": "docker service logs",
+}
+"""Maps top-level names to the commands that they run."""
+
 
 class RootGroup(LazyGroup):
     """List commands under headings, and add the spellings of earlier releases."""
@@ -86,6 +93,13 @@ class RootGroup(LazyGroup):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         command = super().get_command(ctx, cmd_name)
         return command and with_old_spellings(command)
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args and args[0] in SHORTCUTS:
+            args = [*SHORTCUTS[args[0]].split(), *args[1:]]
+        return super().resolve_command(ctx, args)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, COMMANDS))
@@ -99,6 +113,8 @@ class RootGroup(LazyGroup):
     package="provision.cli",
     table=COMMANDS,
     unlisted=HIDDEN_COMMANDS,
+    epilog="`backup`, `restore` and `logs` are short for `cluster backup`, `cluster restore` and "
+    "`docker service logs`. `ls` and `list` are interchangeable, as are `rm` and `remove`.",
     context_settings={"help_option_names": ["-h", "--help"]},
 )
 @click.version_option(__version__, "-V", "--version", prog_name="provision")

@@ -300,12 +300,14 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
     support revocation lists.
 
     NAME still knows Consul's secrets, unless you replace them with --rotate. After a rotation,
-    everybody else who has access needs a new export.
+    everybody else who has access needs a new export. --yes rotates, unless you add --no-rotate.
     """
     from provision.cluster.credentials.grants import Grants
     from provision.cluster.sharing.access import revoke
 
     has_secrets = open_cluster(ctx).consul is not None
+    if rotate is None and settings(ctx).yes:
+        rotate = has_secrets
     if rotate is None and has_secrets and sys.stdin.isatty() and not settings(ctx).check:
         question = f"{name} knows Consul's secrets. Replace them?"
         rotate = click.confirm(question, default=True, err=not sys.stdout.isatty())

@@ -54,6 +54,7 @@ class Settings:
         subscribers: also get the events of `provision play`, if another command runs it.
         pending_handlers: the file for such a run, whose inventory may be temporary.
         check: only show the steps of a change.
+        yes, delete_volumes: these options, for a command that does not define them itself.
     """
 
     named: str | None = None
@@ -65,6 +66,8 @@ class Settings:
     subscribers: Sequence[Subscriber] = ()
     pending_handlers: Path | None = field(default=None, kw_only=True)
     check: bool = False
+    yes: bool = field(default=False, kw_only=True)
+    delete_volumes: bool = field(default=False, kw_only=True)
     _warnings: set[str] = field(default_factory=set, init=False)
 
     @property

@@ -42,7 +42,9 @@ def waiting_options(function: F) -> F:
     return detach(timeout(function))
 
 
-@click.group("deploy", cls=CommandGroup, commands=[releases, rollback, prune_builds, exec_])
+@click.group(
+    "deploy", cls=CommandGroup, first=["stack"], commands=[releases, rollback, prune_builds, exec_]
+)
 @common_options
 def command() -> None:
     """Deploy stacks from Compose files.

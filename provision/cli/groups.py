@@ -1,13 +1,15 @@
-"""Groups of commands, with suggestions for misspelled names."""
+"""Groups of commands, and the spellings and option rules that all commands share."""
 
 from __future__ import annotations
 
 import importlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from provision.cli.context import settings
 from provision.errors import UsageError, did_you_mean
 
 if TYPE_CHECKING:
@@ -16,8 +18,10 @@ if TYPE_CHECKING:
 Table = Mapping[str, tuple[str, str]]
 """Maps a command's name to ``module:attribute`` and its one-line help."""
 
+SYNONYMS = {"rm": "remove", "remove": "rm", "ls": "list", "list": "ls"}
+"""A group that has one of these commands also accepts the other name."""
+
 _SERVICE_GUESSES = {
-    "logs": "service logs SERVICE",
     "log": "service logs SERVICE",
     "scale": "service scale SERVICE=NUMBER",
     "inspect": "service inspect SERVICE",
@@ -26,6 +30,7 @@ _SERVICE_GUESSES = {
 DOCKER_GUESSES = {
     **_SERVICE_GUESSES,
     **{f"deploy {name}": arguments for name, arguments in _SERVICE_GUESSES.items()},
+    "deploy logs": "service logs SERVICE",
     "ps": "stack ps STACK",
     "services": "service ls",
     "stacks": "stack ls",
@@ -41,18 +46,73 @@ def _docker_hint(ctx: click.Context, name: str) -> str | None:
     return f"run `provision docker {DOCKER_GUESSES[guess]}`" if guess in DOCKER_GUESSES else None
 
 
+def _flag(*names: str, **options: Any) -> click.Option:
+    """Return a flag whose value goes to ``Settings`` instead of the command."""
+
+    def remember(ctx: click.Context, option: click.Parameter, value: bool) -> None:
+        setattr(settings(ctx), str(option.name), value)
+
+    return click.Option(names, is_flag=True, expose_value=False, callback=remember, **options)
+
+
+def _require_seconds(ctx: click.Context, _: click.Parameter, value: float | None) -> float | None:
+    if value is not None and not value >= 0:  # This includes NaN, which click's ranges accept.
+        raise click.BadParameter(f"use a number of seconds that is not negative, not {value:g}")
+    return value
+
+
+def _require_port(ctx: click.Context, _: click.Parameter, value: int | None) -> int | None:
+    if value is not None and not 0 <= value <= 65535:
+        raise click.BadParameter(f"use a port from 1 to 65535, not {value}")
+    return value
+
+
+_VALIDATORS = {"timeout": _require_seconds, "port": _require_port}
+
+
+@cache
+def _with_conventions(command: click.Command) -> click.Command:
+    """Add -C to --check and --yes to a ``gated`` command, and validate timeouts and ports."""
+    options = {name: option for option in command.params for name in option.opts}
+    if "--check" in options and "-C" not in options:
+        options["--check"].opts.insert(0, "-C")
+    if getattr(command.callback, "is_gated", False) and "--yes" not in options:
+        command.params.append(_flag("-y", "--yes", help="Do not ask if a step needs confirmation."))
+        if "--delete-volumes" not in options:  # It is rarely needed, and the refusal names it.
+            command.params.append(_flag("--delete-volumes", hidden=True))
+    for option in command.params:
+        if isinstance(option.type, click.types.IntParamType | click.types.FloatParamType):
+            option.callback = option.callback or _VALIDATORS.get(str(option.name))
+    return command
+
+
 class CommandGroup(click.Group):
-    """List commands in the order of their definition, and suggest a name for a misspelled one."""
+    """List commands in the order of their definition, and suggest a name for a misspelled one.
+
+    Parameters:
+        first: the main commands, which help lists before the others.
+    """
+
+    def __init__(self, *args: Any, first: Sequence[str] = (), **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._first = first
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(self.commands)
+        return list(dict.fromkeys([*self._first, *self.commands]))
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        command = self._load(cmd_name) or self._load(SYNONYMS.get(cmd_name, ""))
+        return command and _with_conventions(command)
+
+    def _load(self, name: str) -> click.Command | None:
+        return self.commands.get(name)
 
     def command_summaries(self, ctx: click.Context) -> list[tuple[str, str]]:
         """Return the name and the first sentence of the help of each visible command."""
         return [
-            (name, command.get_short_help_str(1000))
-            for name, command in self.commands.items()
-            if not command.hidden
+            (name, self.commands[name].get_short_help_str(1000))
+            for name in self.list_commands(ctx)
+            if not self.commands[name].hidden
         ]
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -73,9 +133,8 @@ class CommandGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        names = self.list_commands(ctx)
         name = args[0] if args else ""
-        if name not in names and not name.startswith("-") and not ctx.resilient_parsing:
+        if not (self.get_command(ctx, name) or name.startswith("-") or ctx.resilient_parsing):
             raise UsageError(
                 f"there is no command '{ctx.command_path} {name}'",
                 hint=_docker_hint(ctx, name)
@@ -110,10 +169,10 @@ class LazyGroup(CommandGroup):
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(self._locations)
 
-    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        if cmd_name not in self._locations:
+    def _load(self, name: str) -> click.Command | None:
+        if name not in self._locations:
             return None
-        module, _, attribute = self._locations[cmd_name].partition(":")
+        module, _, attribute = self._locations[name].partition(":")
         command: click.Command = getattr(
             importlib.import_module(f"{self._package}.{module}"), attribute
         )

@@ -30,7 +30,10 @@ delete_volumes_option = click.option(
 
 
 def gated(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Let the gate work for a command, and add --check unless the command has its own dry run."""
+    """Let the gate work for a command, and add --check unless the command has its own dry run.
+
+    The gate can ask, so the command's group adds --yes if it is missing.
+    """
 
     @wraps(function)
     def run(*arguments: Any, **options: Any) -> Any:
@@ -48,6 +51,7 @@ def gated(function: Callable[..., Any]) -> Callable[..., Any]:
     def remember(ctx: click.Context, _: click.Parameter, value: bool) -> None:
         settings(ctx).check = value
 
+    vars(run)["is_gated"] = True
     if "check" in inspect.signature(function).parameters:
         return run
     text = "Show the steps, without changing anything."
@@ -150,7 +154,13 @@ def consent(*, yes: bool, delete_volumes: bool = False, option: str = "--yes") -
     """Return the user's consent from the options. It asks for the rest on a terminal."""
     from provision.cluster.survey.consent import Consent
 
-    prompt = partial(confirm, yes=False) if sys.stdin and sys.stdin.isatty() else None
+    asks = bool(sys.stdin and sys.stdin.isatty())
+    if ctx := click.get_current_context(silent=True):
+        delete_volumes = delete_volumes or settings(ctx).delete_volumes
+        if settings(ctx).yes:
+            # No older script has this option, so it needs no exception for ``terminal_only`` steps.
+            yes = asks = True
+    prompt = partial(confirm, yes=False) if asks else None
     return Consent(yes, delete_volumes, click.echo, prompt, option)
 
 

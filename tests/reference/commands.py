@@ -60,6 +60,7 @@ def page() -> Iterator[str]:
             for heading, names in headings.items()
         ),
     )
+    yield from _paragraphs(textwrap.fill(cli.epilog or "", 120))
     yield from ("", "## Common options", "")
     yield "Except for `--version`, these options can stand before or after a command's name.\n"
     yield from table(("option", ""), common)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -12,6 +13,7 @@ import pytest
 from provision.cli.app import COMMANDS, HEADINGS, cli, run
 from provision.cli.groups import DOCKER_GUESSES, CommandGroup
 from provision.errors import UsageError
+from tests import dry_runs
 
 
 def _commands(group: click.Group, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -76,3 +78,51 @@ def test_a_guessed_command_names_the_docker_command(guess, capsys):
 def test_a_guessed_rollback_leads_to_that_of_stacks(capsys):
     assert run(["rollback", "shop"]) == UsageError.exit_code
     assert "provision deploy rollback STACK" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("line", dry_runs.COMMANDS)
+def test_every_command_follows_the_conventions(line, capsys):
+    parameters = dry_runs.COMMANDS[line].params
+    options = {name: option for option in parameters for name in option.opts}
+    assert len(options) == sum(len(option.opts) for option in parameters)
+    assert options.get("-C") is options.get("--check")
+    assert options.get("-y") is options.get("--yes")
+    assert "--yes" in options or line not in dry_runs.CHANGING
+    *group, name = line.split()
+    for names in (("rm", "remove"), ("ls", "list")):
+        for spelling in names if name in names else ():
+            assert run([*group, spelling, "--help"]) == 0
+            assert dry_runs.COMMANDS[line].help.splitlines()[0] in capsys.readouterr().out
+    invalid = {"--timeout": ("-1", "nan"), "--port": ("-1", "65536"), "--ssh-port": ("65536",)}
+    for option in invalid.keys() & options:
+        for value in invalid[option]:
+            assert run([*line.split(), option, value]) == UsageError.exit_code
+            assert re.search(f"invalid value for .*'{option}'", capsys.readouterr().err)
+
+
+@pytest.mark.parametrize("name", ["backup", "restore"])
+def test_a_shortcut_runs_the_command_of_the_cluster(name, capsys):
+    assert run([name, "--help"]) == 0
+    assert f"Usage: provision cluster {name} " in capsys.readouterr().out
+
+
+def test_logs_passes_its_arguments_to_docker():
+    name, _, arguments = cli.resolve_command(click.Context(cli), ["logs", "-f", "web"])
+    assert [name, *arguments] == ["docker", "service", "logs", "-f", "web"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "deploy stack",
+        "cluster backup",
+        "image push",
+        "machine create",
+        "node ls",
+        "monitoring install",
+    ],
+)
+def test_a_group_lists_its_main_command_first(line, capsys):
+    group, name = line.split()
+    run([group, "--help"])
+    assert f"Commands:\n  {name} " in capsys.readouterr().out

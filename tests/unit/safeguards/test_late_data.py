@@ -8,6 +8,8 @@ import pytest
 
 from provision.cli.app import EXIT_ABORTED
 from provision.cluster.credentials.docker_tls import TlsFiles
+from provision.cluster.survey.changes import Effect
+from provision.cluster.swarm import restart_steps
 from tests.unit.safeguards.lab import DB
 
 
@@ -37,6 +39,20 @@ def test_a_terminal_is_asked_before_a_task_loses_its_anonymous_volume(lab, termi
     lab.create_service("plain", "")
     terminal("n")
     lab.refuse(line, "This deletes data for good: volume", EXIT_ABORTED)
+
+
+@pytest.mark.parametrize("has_terminal", [True, False])
+@pytest.mark.parametrize(
+    "line", ["stop", "machine stop 3", "node drain 3", "machine regenerate-certs 3"]
+)
+def test_yes_does_not_replace_delete_volumes(lab, terminal, monkeypatch, line, has_terminal):
+    loss = Effect("delete", "volume", "temporary", lab[3].name, loses_data=True)
+    monkeypatch.setattr(restart_steps, "of_temporary_containers", lambda *_: [loss])
+    lab.create_service("plain", "")
+    if has_terminal:
+        terminal("n")
+    lab.refuse(f"{line} --yes", "add --delete-volumes")
+    lab.run(f"{line} --yes --delete-volumes")
 
 
 def test_a_script_still_drains_a_task_with_an_anonymous_volume(lab):
