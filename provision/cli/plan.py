@@ -160,9 +160,13 @@ def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]
 
 def show_whole(name: str, plan: Plan) -> None:
     """Show a plan with its effects, addresses and warnings."""
+    from provision.cluster.act.steps import RESTART_NOTE
+
     show(name, plan)
     for effect in plan.effects:
         paragraph(str(effect))
+    if plan.old and any((c.verb, c.program) == ("restart", "docker") for c in plan.changes):
+        paragraph(RESTART_NOTE)
     for line in (*plan.addresses, *(f"warning: {text}" for text in plan.warnings)):
         paragraph(clean(str(line)))
 

@@ -25,7 +25,7 @@ from provision.cluster.planning.driver_choice import remove_failed_attempt
 from provision.cluster.planning.dry_run import with_dry_run
 from provision.cluster.planning.machine_plan import plan_machines
 from provision.cluster.planning.machine_steps import Setup, SetupStep
-from provision.cluster.planning.plan import executable, propose
+from provision.cluster.planning.plan import executable, propose, with_driver_warnings
 from provision.cluster.planning.proposal import Plan, Proposal, with_changes
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
@@ -120,6 +120,8 @@ def up(
         )
         raise_failures(proposal.failures, "cannot be adopted")
         proposal = executable(proposal, sessions, install=install, wait=wait)
+        if execution.check:
+            proposal = with_driver_warnings(proposal)
         execution.cluster = proposal.cluster
         plan, was_approved = proposal.plan, any(earlier.needs_approval for earlier in plans)
         is_shown = execution.check or (plan.needs_approval and not was_approved)

@@ -12,6 +12,7 @@ from provision.machines.driver import (
     Machine,
     MachineSpec,
     Progress,
+    WarningDriver,
 )
 
 
@@ -46,6 +47,14 @@ class CompositeDriver:
         for driver in self._drivers():
             if isinstance(driver, CheckingDriver) and (own_specs := self._specs_of(driver, specs)):
                 driver.check_prepare(cluster, own_specs, replaced)
+
+    def ignored_settings(self, specs: Sequence[MachineSpec]) -> list[str]:
+        return [
+            note
+            for driver in self._drivers()
+            if isinstance(driver, WarningDriver) and (own_specs := self._specs_of(driver, specs))
+            for note in driver.ignored_settings(own_specs)
+        ]
 
     def prepare(
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress

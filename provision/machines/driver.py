@@ -290,6 +290,15 @@ class CheckingDriver(Protocol):
 
 
 @runtime_checkable
+class WarningDriver(Protocol):
+    """An optional method, with which plans and dry runs name settings that have no effect."""
+
+    def ignored_settings(self, specs: Sequence[MachineSpec]) -> list[str]:
+        """Return a message for each setting that ``prepare`` would report as ignored."""
+        ...
+
+
+@runtime_checkable
 class ResizingDriver(Protocol):
     """Optional methods of a driver that can change the CPUs and the memory of existing machines.
 

@@ -51,7 +51,10 @@ class Step:
     look_again: Callable[[], Sequence[Effect]] = tuple
     dry_run: Callable[[], Any] | None = None
     plays: bool = False
+    restarts_docker: bool = False
 
+
+RESTART_NOTE = "note: a restart of Docker also starts services that stopped with their node"
 
 Context = TypeVar("Context")
 
@@ -69,6 +72,7 @@ class Action(ABC, Generic[Context]):
         disturbs: whether it conflicts with deployments even if it has no effects.
         repairs: whether it runs without first finishing the work of interrupted commands, because
             it does that itself, or because that work may be what fails.
+        restarts_docker: whether it may do so, which adds ``RESTART_NOTE`` to a dry run.
     """
 
     expected: Sequence[Effect] = ()
@@ -77,6 +81,7 @@ class Action(ABC, Generic[Context]):
     reach: ClassVar[Reach] = Reach.NODES
     disturbs: ClassVar[bool] = True
     repairs: ClassVar[bool] = False
+    restarts_docker: ClassVar[bool] = False
 
     @property
     def plays(self) -> bool:
@@ -117,6 +122,7 @@ class Action(ABC, Generic[Context]):
             self.repairs,
             partial(self.look_again, context),
             plays=self.plays,
+            restarts_docker=self.restarts_docker,
         )
 
 
@@ -141,6 +147,8 @@ def describe(steps: Sequence[Step], show: Callable[[str], None]) -> Any:
         for line in (*step.details, *step.effects):
             show(clean(f"   {line}"))
         result = step.dry_run() if step.dry_run else result
+    if any(step.restarts_docker for step in steps):
+        show(RESTART_NOTE)
     return result
 
 

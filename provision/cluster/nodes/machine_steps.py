@@ -106,6 +106,7 @@ class IssueCertificates(NodeAction):
     client: bool = False
 
     repairs = True
+    restarts_docker = True
 
     @property
     def plays(self) -> bool:

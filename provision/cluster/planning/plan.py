@@ -52,7 +52,7 @@ from provision.cluster.survey.look import (
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.errors import ProvisionError
-from provision.machines.driver import Machine, MachineSpec, Progress
+from provision.machines.driver import Machine, MachineSpec, Progress, WarningDriver
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
@@ -90,7 +90,7 @@ def plan(
             progress=progress,
         )
         try:
-            proposal = executable(proposal, sessions, install=install)
+            proposal = with_driver_warnings(executable(proposal, sessions, install=install))
         except ProvisionError as obstacle:
             proposal = replace(proposal, plan=_despite(proposal, obstacle))
         result = with_dry_run(proposal, sessions) if install else proposal.plan
@@ -184,7 +184,7 @@ def propose(
         is_restricted = port_restriction.is_on(preview, survey)
         warnings = network.warnings(preview, survey, selected, is_restricted=is_restricted)
         result = replace(result, warnings=list(warnings))
-    ignored = inventory_plan.warnings(preview, request)
+    ignored = [*inventory_plan.warnings(preview, request), *_ignored_sizes(preview, request)]
     result = replace(result, warnings=[*ignored, *result.warnings])
     result = with_changes(replace(result, changes=[], addresses=server_addresses), changes, survey)
     specs = [
@@ -223,6 +223,22 @@ def executable(
     losses = [effect for action in departures for effect in action.effects()]
     result = replace(result, effects=list(dict.fromkeys([*losses, *result.effects])))
     return replace(proposal, plan=result, departures=departures)
+
+
+def with_driver_warnings(proposal: Proposal) -> Proposal:
+    """Add to a dry run the settings that the driver ignores. In a real run, it names them."""
+    driver, result = proposal.cluster.driver, proposal.plan
+    if not isinstance(driver, WarningDriver):
+        return proposal
+    warnings = [*result.warnings, *driver.ignored_settings(proposal.specs)]
+    return replace(proposal, plan=replace(result, warnings=warnings))
+
+
+def _ignored_sizes(cluster: Cluster, request: ClusterRequest) -> list[str]:
+    if cluster.store.imported.exists() or not all(n.is_server for n in cluster.declaration.nodes):
+        return []
+    sizes = [name for name in ("cpus", "memory", "disk") if getattr(request, name) is not None]
+    return [f"--{name} has no effect: all nodes are existing servers" for name in sizes]
 
 
 def require_creatable(proposal: Proposal) -> None:

@@ -186,6 +186,7 @@ class _UpdateNodes(Action[Operation]):
     disturbs = False
     repairs = True  # A restart that cannot be finished must not leave a person's keys in place.
     plays = True
+    restarts_docker = True
 
     def describe(self) -> str:
         return "update the SSH keys and the accepted authorities on all nodes"

@@ -194,6 +194,7 @@ class _RegainConsul(Action[_Context]):
 @dataclass(frozen=True, slots=True)
 class _RegainDocker(Action[_Context]):
     plays = True
+    restarts_docker = True
 
     def describe(self) -> str:
         return "save the swarm's unlock key, and give the Engines new certificates"

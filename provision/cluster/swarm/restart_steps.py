@@ -49,6 +49,7 @@ class Maintain(Action[Operation]):
     repeats: bool = False
 
     repairs = True
+    restarts_docker = True
 
     @property
     def plays(self) -> bool:
@@ -108,6 +109,7 @@ class ConfigureEngines(Action[Operation]):
 
     repairs = True
     plays = True
+    restarts_docker = True
 
     def describe(self) -> str:
         nodes = ", ".join(self.names) or "all nodes"
@@ -139,6 +141,7 @@ class UnlockManagers(Action[Operation]):
     """Unlock the locked managers, and return them."""
 
     repairs = True
+    restarts_docker = True
 
     def describe(self) -> str:
         return "unlock managers, and restart Docker on those that have lost their networks"

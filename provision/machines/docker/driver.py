@@ -113,13 +113,16 @@ class DockerDriver:
             if image and not is_codename(image):
                 self._images.require(image)
 
+    def ignored_settings(self, specs: Sequence[MachineSpec]) -> list[str]:
+        return [note] if (note := disk_note(self._engine.info, specs)) else []
+
     def prepare(
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
     ) -> None:
         self.check_prepare(cluster, specs)  # Other clusters may have taken names or the subnet.
         existing = {machine.name for machine in self.machines(cluster)}
-        if note := disk_note(self._engine.info, specs):
-            progress("", f"note: {note}")
+        for message in self.ignored_settings(specs):
+            progress("", f"note: {message}")
         # Existing machines do not need their image, which may have been removed or superseded.
         for image in sorted({spec.image or "" for spec in specs if spec.name not in existing}):
             self._images.ensure(image or None, progress)

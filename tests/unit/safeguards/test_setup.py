@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from provision.cluster import journal
+from provision.cluster.cluster import Cluster
 from provision.cluster.gate import unfinished
 from provision.cluster.gate.cluster_lock import ClusterLock
 from provision.cluster.gate.other_project import OtherProject
@@ -181,3 +182,25 @@ def test_an_unforeseen_restart_of_docker_has_the_lock(lab, line, monkeypatch):
     with lab.at("'begin'", lambda: locks.append(lab.swarm.names("configs"))):
         lab.run(line)
     assert (locks, lab.swarm.names("configs")) == ([["provision-lock-cluster"]], [])
+
+
+@pytest.mark.parametrize("line", ["plan", "up -C"])
+def test_a_plan_names_the_settings_that_the_driver_ignores(lab, monkeypatch, line):
+    driver = type(Cluster.open(lab.store.root, "lab").driver)
+    monkeypatch.setattr(driver, "ignored_settings", lambda *_: ["no quota"], raising=False)
+    assert lab.run(line).count("warning: no quota") == 1
+
+
+def test_a_plan_says_that_sizes_do_not_apply_to_servers(unformed):
+    unformed.form(driver="static")
+    assert "has no effect" not in unformed.run("plan")
+    assert "--disk has no effect" in unformed.run("plan --disk 20G")
+
+
+@pytest.mark.parametrize("line", ["up", "machine regenerate-certs 2 3", "machine provision 2"])
+def test_a_dry_run_says_that_a_restart_starts_stopped_services(lab, monkeypatch, line):
+    assert "also starts" not in lab.run("up -C") + lab.run("node drain 3 -C")
+    restart = Change("restart", lab[2].name, "restart Docker", program="docker")
+    monkeypatch.setattr("provision.cluster.survey.docker.changes", lambda *_: [restart])
+    with lab.unchanged():
+        assert lab.run(f"{line} -C").count("also starts services") == 1
