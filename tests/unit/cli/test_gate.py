@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from importlib import import_module
 from pathlib import Path
+from pkgutil import walk_packages
 
 import pytest
 
@@ -61,6 +63,15 @@ def test_the_exempt_commands_exist():
     assert not EXEMPT - COMMANDS.keys()
 
 
+@pytest.fixture(scope="module")
+def imported():
+    """Import what commands import late. Otherwise these modules would keep a patched function."""
+    for package in map(import_module, ("provision.cluster", "provision.data", "provision.stacks")):
+        for module in walk_packages(package.__path__, f"{package.__name__}."):
+            import_module(module.name)
+
+
+@pytest.mark.usefixtures("imported")
 @pytest.mark.parametrize("name", sorted(CHANGING))
 def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monkeypatch):
     def stop(*arguments, **options):
