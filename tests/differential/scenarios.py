@@ -226,6 +226,11 @@ def on_platforms(code, platforms, *tasks, **files):
     return Case(code, merged({"molecule": molecule, "converge": play(*tasks, hosts="all")}, files))
 
 
+def _dbus(changed, **args):
+    condition = f"result.msg is defined or result.changed != {changed}"
+    return {"service": {"name": "dbus", **args}, "register": "result", "failed_when": condition}
+
+
 _AS_ROOT = {"command": "true", "become": True}
 # Molecule cannot name a built image after one whose registry has a port.
 _BUILT = {"pre_build_image": False, "pull": False, "image": "bare:1"}
@@ -241,6 +246,20 @@ CONTAINERS = {
     "no sshd": on_platforms(FAILED, [platform()], {"service": {"name": "ssh", "state": "started"}}),
     "the default command replaces systemd": on_platforms(
         FAILED, [platform(kind="systemd")], START_CRON
+    ),
+    "init scripts": on_platforms(
+        PASSED,
+        [platform()],
+        {"setup": {"gather_subset": "min"}},
+        check("ansible_facts.service_mgr == 'sysvinit'"),
+        _dbus(True, state="started", enabled=True) | {"check_mode": True},
+        _dbus(True, state="started", enabled=True),
+        _dbus(False, state="started", enabled=True),
+        _dbus(True, state="reloaded"),
+        _dbus(True, state="restarted", sleep=0),
+        {"command": "pgrep dbus-daemon"},
+        _dbus(True, state="stopped", enabled=False),
+        _dbus(False, state="stopped", enabled=False),
     ),
     "no init": on_platforms(1, [platform(command="/sbin/init")], {"ping": {}}),
     "the default build adds sudo": on_platforms(PASSED, [platform(**_BUILT)], _AS_ROOT),

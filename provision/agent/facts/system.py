@@ -182,7 +182,14 @@ def service_manager() -> str:
     if os.path.isdir("/run/openrc"):
         return "openrc"
     init_name = sources.read_text("/proc/1/comm")
-    return {"init": "sysvinit", "runit": "runit"}.get(init_name, init_name or "unknown")
+    if init_name not in ("", "init") and not init_name.endswith("sh"):
+        return init_name
+    # Process 1 of a container is often a shell, so only the installed files can tell.
+    if os.path.exists("/sbin/openrc"):
+        return "openrc"
+    if os.path.realpath("/sbin/init").endswith("/systemd"):
+        return "systemd"
+    return "sysvinit" if os.path.isdir("/etc/init.d") else "service"
 
 
 def systemd(programs: Programs) -> Dict[str, Any]:
