@@ -122,9 +122,10 @@ class Containers:
                 "privileged": False,
                 "capabilities": capabilities.names(mask),
                 "security_opts": [f"seccomp={profile}", "apparmor=unconfined"],
-                "entrypoint": ["sh"],
-                "command": ["-c", _WITH_CGROUPS, "sh", *program],
             }
+            # The host's own cgroups must stay read-only if the scenario mounts them that way.
+            if "/sys/fs/cgroup" not in f"{args.get('volumes')} {args.get('mounts')}":
+                args |= {"entrypoint": ["sh"], "command": ["-c", _WITH_CGROUPS, "sh", *program]}
         self._call("docker_container", args)
 
     @property
