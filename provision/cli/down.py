@@ -12,6 +12,7 @@ from provision.cli.operation import (
     gated,
 )
 from provision.cli.output import progress, steps
+from provision.errors import UsageError
 from provision.terminal import quantity
 
 
@@ -36,10 +37,17 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
     from provision.cluster.cluster import NoSuchCluster
     from provision.cluster.down import down
     from provision.cluster.project.workspace import select_cluster, selected_cluster
+    from provision.machines.docker.guests import recorded
     from provision.machines.store import ClusterStore
 
     name = settings(ctx).cluster
     is_imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
+    platforms = recorded(ClusterStore(settings(ctx).workspace, name))
+    if forget and platforms:
+        raise UsageError(
+            f"cluster '{name}' cannot be forgotten, because it has the containers of a scenario",
+            hint="omit --forget to remove them",
+        )
     try:
         removed_machines = down(
             settings(ctx).workspace,
@@ -60,4 +68,6 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
         click.echo(f"forgot cluster {name}; its nodes are unchanged")
         steps([(f"provision --cluster {name} cluster reclaim SERVER...", "manage it again")])
     else:
-        click.echo(f"removed cluster {name} ({quantity(len(removed_machines), 'machine')})")
+        counts = {"machine": len(removed_machines), "container": len(platforms)}
+        removed = ", ".join(quantity(count, kind) for kind, count in counts.items() if count)
+        click.echo(f"removed cluster {name} ({removed or '0 machines'})")

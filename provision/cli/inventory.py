@@ -50,6 +50,7 @@ def default_sources(options: Settings) -> list[str]:
     Raises:
         UsageError: the cluster named by --cluster does not exist.
     """
+    from provision.machines.places import PLATFORMS_FILE
     from provision.machines.store import ClusterStore
 
     if not options.named:
@@ -63,7 +64,11 @@ def default_sources(options: Settings) -> list[str]:
             click.echo(f"[WARNING]: {error}, so only localhost is available", err=True)
             click.echo(f"hint: {error.hint}, or use -i to select an inventory", err=True)
             return []
-    return [str(open_cluster(click.get_current_context()).store.inventory)]
+    store = ClusterStore(options.workspace, options.cluster)
+    platforms = [*map(str, store.directory.glob(PLATFORMS_FILE))]
+    if platforms and not store.state_file.exists():
+        return platforms
+    return [str(open_cluster(click.get_current_context()).store.inventory), *platforms]
 
 
 def configured_inventory(sources: Sequence[str], vault: Vault | None = None) -> Inventory:

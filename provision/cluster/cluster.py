@@ -30,6 +30,7 @@ from provision.errors import DataError, UsageError, did_you_mean
 from provision.machines.composite import CompositeDriver
 from provision.machines.destination import Destination
 from provision.machines.driver import ClusterSpec, Driver, Endpoint
+from provision.machines.places import PLATFORMS_FILE
 from provision.machines.registry import effective_options, get_driver
 from provision.machines.ssh_files import ssh_arguments
 from provision.machines.store import ClusterState, ClusterStore, MachineRecord
@@ -346,6 +347,12 @@ class NoSuchCluster(UsageError):
 
 def no_such_cluster(store: ClusterStore) -> NoSuchCluster:
     """Return the error for a missing cluster. Its hint contains the names of existing clusters."""
+    if os.path.exists(store.directory / PLATFORMS_FILE):  # noqa: PTH110 - it never raises
+        return NoSuchCluster(
+            f"cluster '{store.name}' has only the containers of a scenario, and no nodes",
+            hint="use `provision ssh PLATFORM`, `run`, `play` or `down`; a test with --release "
+            "creates nodes",
+        )
     is_declared = False
     with suppress(DataError):  # The file may be irrelevant, because --cluster has priority.
         is_declared = read_project_file(Path.cwd()).name == store.name

@@ -11,6 +11,8 @@ from pathlib import Path
 WORKSPACE = ".provision"
 INVENTORY = "inventory.yml"
 PENDING_HANDLERS_FILE = "owed_handlers.jsonl"
+PLATFORMS_FILE = "platforms.json"
+"""The inventory of the containers in which a scenario runs its own images."""
 SERVERS_FILE = "servers.json"
 
 LINKS_MARKER = "links-only"

@@ -16,13 +16,14 @@ from typing import TYPE_CHECKING, Any
 from provision import processes
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.labels import WORKSPACE
+from provision.machines.places import PLATFORMS_FILE
 from provision.machines.store import ClusterStore
 
 if TYPE_CHECKING:
     from docker.models.containers import Container
 
 GUEST_OF = "provision.guest-of"
-_RECORD = "platforms.json"
+CONNECTION = "community.docker.docker"
 
 
 def name_of(cluster: str, name: str) -> str:
@@ -30,18 +31,28 @@ def name_of(cluster: str, name: str) -> str:
     return f"{cluster}_{re.sub(r'[^A-Za-z0-9_.-]', '_', name)}"
 
 
+def connection(cluster: str, platform: str) -> dict[str, str]:
+    """Return the variables with which both runners reach a platform's container."""
+    keys = ("ansible_host", "ansible_ssh_host", "provision_container")
+    return {"ansible_connection": CONNECTION, **dict.fromkeys(keys, name_of(cluster, platform))}
+
+
 def recorded(store: ClusterStore) -> dict[str, str]:
     """Return the images of a cluster's containers by platform."""
     try:
-        return dict(json.loads((store.directory / _RECORD).read_text(encoding="utf-8")))
-    except (FileNotFoundError, ValueError):
+        hosts = json.loads((store.directory / PLATFORMS_FILE).read_bytes())["all"]["hosts"]
+        return {name: variables["provision_image"] for name, variables in hosts.items()}
+    except (OSError, ValueError, KeyError):
         return {}
 
 
 def record(store: ClusterStore, images: Mapping[str, str]) -> None:
     """Store the platforms before their containers exist, so that a killed test leaves a trace."""
-    names = recorded(store) | dict(images)
-    store.write_file(store.directory / _RECORD, json.dumps(names))
+    hosts = {
+        name: connection(store.name, name) | {"provision_image": image}
+        for name, image in {**recorded(store), **images}.items()
+    }
+    store.write_file(store.directory / PLATFORMS_FILE, json.dumps({"all": {"hosts": hosts}}))
 
 
 def log_in(store: ClusterStore, name: str, command: Sequence[str]) -> int | None:

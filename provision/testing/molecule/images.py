@@ -18,6 +18,7 @@ from provision import grouping, processes
 from provision.errors import MachineError, UsageError
 from provision.located import trust
 from provision.machines.docker.engine import Engine, EngineAddress, docker_errors
+from provision.machines.docker.guests import CONNECTION
 from provision.machines.docker.node_image import last_lines
 from provision.machines.proxies import download_proxies
 from provision.templating import Templar
@@ -25,7 +26,6 @@ from provision.testing.molecule.config import Config, interpolate
 from provision.testing.tools import show
 from provision.threads import ThreadPool
 
-CONNECTION = "community.docker.docker"
 INIT = re.compile(r"(/usr)?/(sbin/init|lib/systemd/systemd)\b")
 
 _REGISTRY_TIMEOUT = 10
@@ -134,6 +134,7 @@ def image_of(config: Config, entry: Mapping[str, Any]) -> Image | None:
         return None
     for key in ("buildargs", "env", "etc_hosts", "labels", "registry"):
         config.typed(f"{key} of platform {entry['name']}", entry.get(key), dict[str, Any]())
+    config.typed(f"links of platform {entry['name']}", entry.get("links"), list[Any]())
     for key in ("docker_networks", "networks"):
         for network in config.typed(f"{key} of {entry['name']}", entry.get(key), list[Any]()):
             if not isinstance(network, dict) or "name" not in network:

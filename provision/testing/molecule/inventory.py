@@ -20,11 +20,11 @@ from provision.errors import MachineError
 from provision.inventory import Inventory, load_inventory
 from provision.inventory.vault import Vault
 from provision.located import LocatedStr, VaultText
-from provision.machines.docker.guests import name_of
+from provision.machines.docker.guests import connection
 from provision.machines.store import ClusterStore
 from provision.testing.molecule.config import Config, merged
 from provision.testing.molecule.containers import Containers
-from provision.testing.molecule.images import CONNECTION, Images
+from provision.testing.molecule.images import Images
 from provision.testing.molecule.platforms import Platform, missing_packages, of_host
 from provision.testing.tools import show
 from provision.transport.pool import SessionPool
@@ -187,10 +187,8 @@ class ScenarioInventory:
         if not images:
             return {}
         addresses = Containers(store, images, self._config.file.parent, nodes).start()
-        keys = ("ansible_host", "ansible_ssh_host", "provision_container")
         for name in images:
-            variables = dict.fromkeys(keys, name_of(store.name, name))
-            self._lead(name, variables | {"ansible_connection": CONNECTION})
+            self._lead(name, connection(store.name, name))
         self._save()
         return addresses
 

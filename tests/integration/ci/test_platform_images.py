@@ -45,6 +45,7 @@ def write(platforms, *tasks, **files):
     ("name", "text"),
     [
         ("no sudo", "sudo is not installed"),
+        ("init scripts", "used the real image"),
         ("no init", "/sbin/init"),
         ("settings", f"used the real image {BARE}"),
         ("a Dockerfile replaces the default build", "used the real image"),
@@ -89,7 +90,10 @@ def test_a_kept_container_can_be_entered_and_tested_again():
     file = Path("molecule/default/molecule.yml")
     file.write_text(file.read_text().replace("/bare", "/systemd"))
     assert f"platform one runs {BARE}, not" in provision(*TEST, "--on", kept, expect=2)
-    provision("--cluster", kept, "down", "--yes")
+    assert "one | " in provision("--cluster", kept, "run", "all", "-a", "ls /repaired")
+    assert "has only the containers" in provision("--cluster", kept, "status", expect=2)
+    provision("--cluster", kept, "down", "--forget", "--yes", expect=2)
+    assert "(1 container)" in provision("--cluster", kept, "down", "--yes")
 
 
 def test_the_containers_volumes_and_networks_of_others_stay(client, request):
@@ -164,3 +168,19 @@ def test_only_missing_images_are_pulled_and_failures_share_one_note(client, monk
         assert f"used the real image {image}; not tested: rocky, ubuntu" in output
         client.images.get(BARE).tag(image)
         assert "pulling" not in provision(*TEST, expect=2)
+
+
+@pytest.mark.long
+def test_a_read_only_volume_for_cgroups_stays_read_only():
+    write(
+        [platform(privileged=True, volumes=["./:/sys/fs/cgroup:ro"])],
+        {"shell": "cd /sys/fs/cgroup && test -e converge.yml && ! touch converge.yml"},
+    )
+    assert "used the real image" in provision(*TEST)
+
+
+@pytest.mark.long
+def test_a_failed_build_fails_the_test_with_its_output():
+    dockerfile = "FROM {{ item.image }}\nRUN ls /missing\n"
+    write([platform(pre_build_image=False)], PING, **{"Dockerfile.j2": dockerfile})
+    assert "cannot access '/missing'" in provision(*TEST, expect=1)

@@ -36,7 +36,7 @@ def test_the_driver_decides_whether_and_how_an_image_runs(driver, create, progra
     assert (image and command(image.settings, ["/sbin/init"])[0]) == program
 
 
-@pytest.mark.parametrize("setting", [{"env": ["A=b"]}, {"networks": ["a"]}, {"registry": "a"}])
+@pytest.mark.parametrize("setting", [{"env": ["A=b"]}, {"networks": ["a"]}, {"links": 3}])
 def test_a_setting_of_the_wrong_type_is_named(setting, tmp_path):
     with pytest.raises(DataError, match=next(iter(setting))):
         image_of(Config(tmp_path / "molecule.yml", {}), ENTRY | setting)
