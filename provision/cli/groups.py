@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from provision import deprecation
 from provision.cli.context import settings
 from provision.errors import UsageError, did_you_mean
 
@@ -55,9 +56,10 @@ def _flag(*names: str, **options: Any) -> click.Option:
     return click.Option(names, is_flag=True, expose_value=False, callback=remember, **options)
 
 
-def _require_seconds(ctx: click.Context, _: click.Parameter, value: float | None) -> float | None:
-    if value is not None and not value >= 0:  # This includes NaN, which click's ranges accept.
-        raise click.BadParameter(f"use a number of seconds that is not negative, not {value:g}")
+def _check_seconds(ctx: click.Context, _: click.Parameter, value: float | None) -> float | None:
+    # Releases have accepted such a number, which does not mean "no limit".
+    if value is not None and value < 0:
+        deprecation.warn(f"--timeout {value:g}", "--timeout 0")
     return value
 
 
@@ -67,7 +69,7 @@ def _require_port(ctx: click.Context, _: click.Parameter, value: int | None) -> 
     return value
 
 
-_VALIDATORS = {"timeout": _require_seconds, "port": _require_port}
+_VALIDATORS = {"timeout": _check_seconds, "port": _require_port}
 
 
 @cache
@@ -76,10 +78,11 @@ def _with_conventions(command: click.Command) -> click.Command:
     options = {name: option for option in command.params for name in option.opts}
     if "--check" in options and "-C" not in options:
         options["--check"].opts.insert(0, "-C")
-    if getattr(command.callback, "is_gated", False) and "--yes" not in options:
+    is_gated = getattr(command.callback, "is_gated", False)
+    if is_gated and "--yes" not in options:
         command.params.append(_flag("-y", "--yes", help="Do not ask if a step needs confirmation."))
-        if "--delete-volumes" not in options:  # It is rarely needed, and the refusal names it.
-            command.params.append(_flag("--delete-volumes", hidden=True))
+    if is_gated and "--delete-volumes" not in options:  # Few need it, and the refusal names it.
+        command.params.append(_flag("--delete-volumes", hidden=True))
     for option in command.params:
         if isinstance(option.type, click.types.IntParamType | click.types.FloatParamType):
             option.callback = option.callback or _VALIDATORS.get(str(option.name))

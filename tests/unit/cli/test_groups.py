@@ -93,7 +93,7 @@ def test_every_command_follows_the_conventions(line, capsys):
         for spelling in names if name in names else ():
             assert run([*group, spelling, "--help"]) == 0
             assert dry_runs.COMMANDS[line].help.splitlines()[0] in capsys.readouterr().out
-    invalid = {"--timeout": ("-1", "nan"), "--port": ("-1", "65536"), "--ssh-port": ("65536",)}
+    invalid = {"--port": ("-1", "65536"), "--ssh-port": ("65536",)}
     for option in invalid.keys() & options:
         for value in invalid[option]:
             assert run([*line.split(), option, value]) == UsageError.exit_code
@@ -126,3 +126,9 @@ def test_a_group_lists_its_main_command_first(line, capsys):
     group, name = line.split()
     run([group, "--help"])
     assert f"Commands:\n  {name} " in capsys.readouterr().out
+
+
+def test_a_negative_timeout_gets_a_warning_and_still_runs(tmp_path, capsys):
+    (tmp_path / "site.yml").write_text("- hosts: localhost")
+    assert run(["play", "--syntax-check", "--timeout", "-1", str(tmp_path / "site.yml")]) == 0
+    assert "use `--timeout 0`" in capsys.readouterr().err
