@@ -33,7 +33,7 @@ SPEC = Spec(
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
-    if task.args["use"] == "auto" and service_manager() != "systemd":
+    if task.args["use"] == "auto" and service_manager() != "systemd" and not _systemctl_works(task):
         return _use_init_script(task)
     parameters = {param.name for param in systemd.SPEC.params}
     unused = [name for name in _UNUSED_PARAMS if task.args[name] not in (None, "default")]
@@ -43,6 +43,14 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         text = "these parameters have no effect with systemd: {}".format(", ".join(unused))
         result.setdefault("warnings", []).append(text)
     return result
+
+
+def _systemctl_works(task: ModuleTask) -> bool:
+    """Return whether an imitation of systemctl answers, as in some images. Ansible ignores it."""
+    if task.as_ansible or not shutil.which("systemctl"):
+        return False
+    name = task.args["name"]
+    return not name or "LoadState=" in task.run(["systemctl", "show", "--no-pager", name]).stdout
 
 
 def _use_init_script(task: ModuleTask) -> Dict[str, Any]:
