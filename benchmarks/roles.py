@@ -38,6 +38,12 @@ def main() -> None:
         figures = interleaved(
             [
                 Contender("provision", test, environment, project),
+                Contender(
+                    "provision, scenario",
+                    [peers.PROVISION, "test", "molecule/default"],
+                    environment,
+                    project,
+                ),
                 Contender("molecule", [molecule, "test"], environment, project),
             ],
             rounds,
