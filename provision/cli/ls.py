@@ -19,6 +19,7 @@ def command(ctx: click.Context, /) -> None:
     from provision.cluster.cluster import Cluster
     from provision.cluster.commands.status import node_rows
     from provision.cluster.project.workspace import workspaces
+    from provision.machines.docker import guests
     from provision.machines.store import ClusterStore
 
     current = (settings(ctx).workspace, settings(ctx).cluster)
@@ -34,6 +35,9 @@ def command(ctx: click.Context, /) -> None:
                 )
                 for node in node_rows(cluster)
             ]
+        rows += [
+            (name, platform, "", "", "docker", "platform") for name, platform in guests.kept(folder)
+        ]
     if not rows:
         click.echo("there are no clusters")
         steps([("provision up", "create a cluster")])

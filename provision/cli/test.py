@@ -130,6 +130,11 @@ def command(
         raise UsageError("--on is empty", hint="name a cluster, or omit --on for a throwaway one")
     inputs.require_groups(groups)
     is_checkout = bool(checkout.Checkout.around(Path()).folders)
+    # A role that has lost its tasks/main.yml must not pass with the checks of an empty cluster.
+    parts = ("defaults", "handlers", "tasks", "templates")
+    is_checkout |= any(Path(part).is_dir() for part in parts) and not any(
+        Path().glob("tests/**/*.py")
+    )
     by_default = is_checkout and not (tests or given.file.exists)
     path, options = scenario_options.find_scenario(arguments, by_default=by_default)
     if arguments or path:

@@ -274,7 +274,8 @@ def play(
         _annotate(trial, recorder)
     elif nodes is None and code == _EXIT_NO_HOSTS:
         return
-    require_success(code, f"{trial.title} failed", recorder)
+    cause = f": no host matches {', '.join(recorder.unmatched)}" if code == _EXIT_NO_HOSTS else ""
+    require_success(code, f"{trial.title} failed{cause}", recorder)
     tasks = [t for t in tasks_of(recorder) if any(o.host in (nodes or ()) for o in t.outcomes)]
     work = [t for t in tasks if t.module not in NO_WORK]
     if work and all(o.status is Status.SKIPPED for task in work for o in task.outcomes):

@@ -59,11 +59,13 @@ class Checks:
     Attributes:
         ran, skipped: the host of each check.
         gaps: why plays or playbooks have run no task.
+        ignored: how many of those that ran have an ignored error.
     """
 
     ran: list[str] = field(default_factory=list)
     skipped: list[str] = field(default_factory=list)
     gaps: list[str] = field(default_factory=list)
+    ignored: int = 0
 
     def add_tests(self, tests: Iterable[CheckRecord]) -> None:
         for test in tests:
@@ -87,6 +89,7 @@ class Checks:
                     self.skipped += [outcome.host] * (task.module not in ("debug", "meta"))
                 elif is_check and task.module not in NO_WORK:
                     self.ran.append(outcome.host)
+                    self.ignored += outcome.ignored
 
     def problem(self, nodes: Collection[str] = ()) -> str | None:
         """Return why checks exist but verify nothing. Those for ``nodes`` cannot be replaced."""
@@ -103,7 +106,8 @@ class Checks:
         if not self.ran:
             return "passed, but no check has verified it"
         hosts = sorted(filter(None, {*self.ran}))
-        text = f"passed {quantity(len(self.ran), 'check')}"
+        text = f"passed {quantity(len(self.ran) - self.ignored, 'check')}"
         text += f" on {grouping.names(hosts)}" if hosts else ""
         text += f" ({len(self.skipped)} skipped)" if self.skipped else ""
+        text += f" ({self.ignored} failed and ignored)" if self.ignored else ""
         return "; ".join([text, *self.gaps])

@@ -193,6 +193,16 @@ SETTINGS = {
     ),
     "idempotence needs converge": _case(INVALID, steps("idempotence")),
     "misspelled verifier": _case(INVALID, {"verifier": {"name": "testinfr"}}),
+    "misspelled section": _case(INVALID, {"verifer": {"name": "testinfra"}}),
+    "misspelled key of the verifier": _case(INVALID, {"verifier": {"nmae": "testinfra"}}),
+    "misspelled sequence": _case(INVALID, {"scenario": {"chek_sequence": ["check"]}}),
+    "a missing verify playbook": _case(
+        PASSED, {"provisioner": {"playbooks": {"verify": "verfy.yml"}}}, verify=play(_FAIL)
+    ),
+    "a missing folder of tests": _case(
+        PASSED, {"verifier": {"name": "testinfra", "directory": "no"}}
+    ),
+    "a file without tests": _case(FAILED, _TESTINFRA, **{"tests/test_a.py": ""}),
     "verify has no tasks": _case(PASSED, verify=play()),
     "a skipped fail is a check": _case(PASSED, verify=play(_FAIL | {"when": False})),
     "failed_when makes a check": _case(

@@ -46,6 +46,12 @@ def recorded(store: ClusterStore) -> dict[str, str]:
         return {}
 
 
+def kept(workspace: Path) -> list[tuple[str, str]]:
+    """Return the cluster and the platform of each container in a workspace."""
+    names = sorted(file.parent.name for file in workspace.glob(f"clusters/*/{PLATFORMS_FILE}"))
+    return [(name, p) for name in names for p in recorded(ClusterStore(workspace, name))]
+
+
 def record(store: ClusterStore, images: Mapping[str, str]) -> None:
     """Store the platforms before their containers exist, so that a killed test leaves a trace."""
     hosts = {

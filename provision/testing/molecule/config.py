@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import os
 import re
 from collections.abc import Iterator, Mapping
@@ -19,6 +20,17 @@ _VARIABLE = re.compile(r"\$(?:(\$)|([^\W\d]\w*)|\{([^\W\d]\w*)(?:(:?-)([^}]*))?\
 _KINDS = {dict: "a mapping", list: "a list", str: "text", bool: "true or false"}
 
 T = TypeVar("T")
+_STEPS = (
+    "check", "cleanup", "converge", "create", "dependency", "destroy", "idempotence", "lint",
+    "prepare", "side_effect", "syntax", "test", "verify",
+)  # fmt: skip
+_KEYS = {
+    "": ("ansible", "dependency", "driver", "platforms", "provisioner", "scenario", "verifier"),
+    "ansible": ("cfg", "env", "executor", "playbooks"),
+    "scenario": tuple(f"{step}_sequence" for step in _STEPS),
+    "verifier": ("additional_files_or_dirs", "directory", "enabled", "env", "name", "options"),
+}
+"""Settings by section whose misspelling Molecule refuses, and which could turn off a check."""
 
 
 @dataclass
@@ -88,7 +100,15 @@ def read(scenario: Path, variables: Mapping[str, str]) -> Config:
     bases = [folder / ".config/molecule/config.yml" for folder in (project, root, Path.home())]
     bases.insert(2, project / "extensions/molecule/config.yml")
     files = [*[base for base in bases if base.is_file()][:1], scenario / FILE]
-    return Config(files[-1], merged(*(read_mapping(file, variables) for file in files)))
+    config = Config(files[-1], merged(*(read_mapping(file, variables) for file in files)))
+    for section, known in _KEYS.items():
+        given: Any = config.data.get(section) if section else config.data
+        for key in map(str, given if isinstance(given, dict) else ()):
+            similar = difflib.get_close_matches(key, known, 1, 0.75)
+            if similar and similar[0] not in given:
+                name = f"{section}.{key}".lstrip(".")
+                raise config.error(f"there is no setting {name}", f"did you mean '{similar[0]}'?")
+    return config
 
 
 def read_mapping(file: Path, variables: Mapping[str, str] | None = None) -> dict[str, Any]:

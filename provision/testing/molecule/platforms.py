@@ -127,9 +127,10 @@ def _entries(config: Config) -> list[dict[str, Any]]:
     entries = config.get("platforms", list[Any]())
     names = [str(entry.get("name") or "") if isinstance(entry, dict) else "" for entry in entries]
     for number, name in enumerate(names, 1):
-        if not re.fullmatch(r"[\w-][\w.+@-]*", name) or name in names[number:]:
+        twice = ", which another platform has" if name and name in names[number:] else ""
+        if twice or not re.fullmatch(r"[\w-][\w.+@-]*", name):
             raise config.error(
-                f"platform {number} cannot have the name {name!r}",
+                f"platform {number} cannot have the name {name!r}{twice}",
                 "give each platform its own name of letters, digits, dots and dashes, and set the "
                 "variables that the name uses",
             )

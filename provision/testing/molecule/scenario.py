@@ -282,12 +282,17 @@ class Scenario:
             step, reason = Step("verify", []), "its verifier is disabled"
         elif self._verifier == "ansible":
             step, reason = Step("verify", files or self._playbook("verify")), "it has no verify.yml"
+            if yaml_files(self.folder, "verify"):
+                reason = "its settings name a missing playbook instead of verify.yml"
+            elif _tests_in(self._tests):
+                reason += ", and its tests need `verifier: {name: testinfra}`"
         elif self._verifier == "testinfra":
             tests = [test for path in files or [self._tests] for test in _tests_in(path)]
             for pattern in self._config.words("verifier.additional_files_or_dirs"):
                 names = glob.glob(pattern, root_dir=self._tests)  # noqa: PTH207 - it may have `..`
                 tests += [self._tests / name for name in sorted(names)]
             step, reason = Step("testinfra", tests), f"{os.path.relpath(self._tests)} has no tests"
+            reason += " named test_*.py" if self._tests.is_dir() else ": it does not exist"
         else:
             step, reason = Step("verify", []), f"the verifier {self._verifier} is not supported"
         if not step.files:

@@ -35,6 +35,8 @@ _REPORTS = {
     "testinfra": "verify",
 }
 _OUTPUTS = ("--html=", "--json=", "--junit=")
+_NO_TESTS = 5
+"""The exit code of pytest if it has collected nothing."""
 
 
 def run(trial: stages.Trial, scenario: Scenario) -> str:
@@ -52,10 +54,12 @@ def run(trial: stages.Trial, scenario: Scenario) -> str:
         paths = scenario.checkout.search_paths(scenario.scratch, installed, configured)
         steps = _Steps(trial, scenario, scenario.variables | paths, record)
         steps.check()
+        store = trial.commands.store
+        is_new = not store.state_file.exists()
+        is_reused = scenario.platforms and (not is_new or guests.recorded(store))
         if images := {p.name: p.image for p in scenario.platforms if p.own_image}:
             guests.record(trial.commands.store, images)
         if len(images) < len(scenario.platforms):
-            is_new = not trial.commands.store.state_file.exists()
             cluster = trial.commands.create_cluster(trial.up_options)
             scenario.inventory.connect(
                 cluster,
@@ -79,7 +83,13 @@ def run(trial: stages.Trial, scenario: Scenario) -> str:
             raise
         failed = [check for check in record.checks if check.outcome == "failed"]
         stages.conclude(trial, steps.changes, failed, steps.checks.problem(steps.nodes))
-        return "; ".join([steps.checks.summary(), *_limits(scenario)])
+        parts = [steps.checks.summary(), *_limits(scenario)]
+        checked = {*steps.checks.ran}
+        if checked and "" not in checked and (others := sorted({*steps.nodes} - checked)):
+            parts.append(f"no check ran on {grouping.names(others)}")
+        if is_reused:
+            parts.append(f"{store.name} may have results of earlier runs")
+        return "; ".join(parts)
 
 
 def _limits(scenario: Scenario) -> Iterator[str]:
@@ -198,7 +208,8 @@ class _Steps:
         names = [platform.name for platform in self.scenario.platforms]
         self.checks.add_tests(replace(check, node=_host_of(check, names)) for check in checks)
         if code and not any(check.outcome == "failed" for check in checks):
-            stages.require_success(stages.EXIT_FAILED, f"pytest could not run {trial.title}")
+            problem = "found no test in" if code == _NO_TESTS else "could not run"
+            stages.require_success(stages.EXIT_FAILED, f"pytest {problem} {trial.title}")
 
 
 def _with_absolute_path(previous: str, argument: str) -> str:

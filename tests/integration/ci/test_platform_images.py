@@ -11,7 +11,7 @@ import pytest
 from provision.machines.docker.guests import GUEST_OF
 from tests import platform_images
 from tests.compat import ansible_venv
-from tests.differential.scenarios import CONTAINERS, START_CRON, on_platforms, platform
+from tests.differential.scenarios import CONTAINERS, START_CRON, on_platforms, platform, play
 from tests.integration.ci.test_throwaway import PROVISION, cluster_in, leftovers, provision
 from tests.integration.online.registry import BASE, registry
 from tests.waiting import eventually
@@ -80,13 +80,19 @@ def test_an_image_with_systemd_runs_beside_a_stand_in(runner, monkeypatch):
     assert not leftovers(cluster_in(output))
 
 
+def test_the_last_line_names_a_platform_without_checks():
+    write([platform("one"), platform("two")], PING, verify=play(PING, hosts="one"))
+    assert "no check ran on two" in provision(*TEST)
+
+
 def test_a_kept_container_can_be_entered_and_tested_again():
     write([platform("one")], {"command": "ls /repaired"})
     output = provision(*TEST, "--keep-on-failure", expect=2)
     kept = cluster_in(output)
     assert "ssh one" in output
     provision("--cluster", kept, "ssh", "1", "touch /repaired; exit 7", expect=7)
-    assert "used the real image" in provision(*TEST, "--on", kept)
+    assert f"{BARE}; {kept} may have results of earlier runs" in provision(*TEST, "--on", kept)
+    assert kept in provision("ls")
     file = Path("molecule/default/molecule.yml")
     file.write_text(file.read_text().replace("/bare", "/systemd"))
     assert f"platform one runs {BARE}, not" in provision(*TEST, "--on", kept, expect=2)

@@ -1,8 +1,11 @@
 """The verdicts of scenarios without nodes. The differential tests confirm them with Molecule."""
 
+import os
+
 import pytest
 
 from provision.testing.verdict import Checks
+from tests import forked
 from tests.differential.scenarios import EDITED, SETTINGS, Case, check, play, steps, write_inventory
 
 CASES = dict(list(EDITED.items())[1::3]) | SETTINGS
@@ -38,3 +41,17 @@ def test_a_host_that_a_playbook_adds_is_refused_and_destroy_still_runs(tmp_path)
     }
     assert "new hosts without a node: server.invalid" in Case(4, files).run(tmp_path).stdout
     assert (tmp_path / "molecule/default/destroyed").exists()
+
+
+def test_an_ignored_failure_is_not_counted_as_passed(tmp_path):
+    verify = play(check("true"), check("false", ignore_errors=True))
+    output = Case(0, {"verify": verify}).run(tmp_path).stdout
+    assert "passed 1 check on localhost (1 failed and ignored)" in output
+
+
+def test_a_role_without_its_main_file_still_gets_its_scenario(tmp_path):
+    files = {"../../tasks/mian": [], "verify": play(check("false"))}
+    env = os.environ | {"PROVISION_DIR": str(tmp_path / "state")}
+    result = forked.run(["test"], cwd=Case(2, files).write(tmp_path), env=env, timeout=280)
+    assert result.returncode == 2
+    assert "verify.yml failed" in result.stderr
