@@ -10,7 +10,6 @@ import hashlib
 import io
 import json
 import os
-import platform
 import stat
 import tarfile
 import tempfile
@@ -21,11 +20,11 @@ from typing import IO, Any, BinaryIO
 
 from provision import whole_file
 from provision.agent.docker.registries import full_name
+from provision.cluster.images import elf
 from provision.errors import UsageError
 
 _LAYER = "layer/layer.tar"
 _EPOCH = "1970-01-01T00:00:00Z"
-_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +79,7 @@ def pack(name: str, tree: Tree, settings: Settings, archive: Path) -> str:
             temporary.open("wb") as file,
         ):
             tree.write(layer)
-            image_id = _write(full_name(name), layer, settings, file)
+            image_id = _write(full_name(name), layer, settings, tree.architecture, file)
     except OSError as error:
         raise UsageError(f"cannot write {archive}: {error.strerror}") from None
     return image_id
@@ -94,10 +93,12 @@ def _digest(file: BinaryIO) -> str:
     return digest.hexdigest()
 
 
-def _write(name: str, layer: BinaryIO, settings: Settings, file: IO[bytes]) -> str:
+def _write(
+    name: str, layer: BinaryIO, settings: Settings, architecture: str, file: IO[bytes]
+) -> str:
     layer_digest = _digest(layer)
     config = {
-        "architecture": _ARCHITECTURES.get(platform.machine(), platform.machine()),
+        "architecture": architecture,
         "os": "linux",
         "created": _EPOCH,
         "config": settings.config(),
@@ -158,6 +159,12 @@ class Tree:
     def size(self) -> int:
         """Return the size of all files in bytes."""
         return sum(path.stat().st_size for path in self.files.values() if not path.is_symlink())
+
+    @property
+    def architecture(self) -> str:
+        """Return the CPU that all programs are for, or else this machine's."""
+        cpus = {elf.architecture(p) for p in self.files.values() if not p.is_symlink()} - {""}
+        return cpus.pop() if len(cpus) == 1 else elf.own_architecture()
 
     def write(self, file: IO[bytes]) -> None:
         """Write a tar archive. It is sorted and has no timestamps, so it is reproducible."""

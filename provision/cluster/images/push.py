@@ -112,7 +112,9 @@ def push(
     if local and not check:
         used = _used_images(cluster)
         with ThreadPool(len(nodes)) as pool:
-            results = list(pool.map(lambda result: _mark(cluster, source, result, used), results))
+            results = list(
+                pool.map(lambda result: _mark(cluster, source, result, used, progress), results)
+            )
     return sorted(results, key=lambda result: nodes.index(result.node))
 
 
@@ -205,8 +207,13 @@ def _used_images(cluster: Cluster) -> set[str]:
     return set()
 
 
-def _mark(cluster: Cluster, source: ImageSource, result: Pushed, used: set[str]) -> Pushed:
-    """Add the version tags that services use, or without which images would count as pulled."""
+def _mark(
+    cluster: Cluster, source: ImageSource, result: Pushed, used: set[str], progress: LineProgress
+) -> Pushed:
+    """Add the version tags that services use, or without which images would count as pulled.
+
+    An Engine loads an image for another CPU without a word, so this also warns of that.
+    """
     if result.error:
         return result
     try:
@@ -216,6 +223,9 @@ def _mark(cluster: Cluster, source: ImageSource, result: Pushed, used: set[str])
                 version = version_name(name, content)
                 if "@" not in name and (version in used or registry_digest(engine, name)):
                     add_name(engine, name, version)
+                cpu = (find_image(engine, name) or {}).get("Architecture")
+                if cpu and cpu != (own := engine.get("/version").get("Arch", cpu)):
+                    progress(result.node, f"warning: {name} is for {cpu}, but this node is {own}")
     except (Unreachable, TaskFailed) as error:
         return Pushed(result.node, "failed", error=error)
     return result

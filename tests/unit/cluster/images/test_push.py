@@ -65,6 +65,7 @@ class Lab:
         self, name: str, *, has: dict[str, Any] | None = None, load: Any = (200, LOADED)
     ) -> FakeEngine:
         fake = FakeEngine(self.folder / f"{name}.sock")
+        fake.answers["GET", "/version"] = (200, {"Arch": self.image["Architecture"]})
         if has:
             fake.answers["GET", "/images/web:1/json"] = (200, has)
 
@@ -111,6 +112,14 @@ def push_to_all(lab: Lab, source: ImageSource, **options: Any) -> dict[str, Push
 
 def loaded_archives(fake: FakeEngine) -> list[bytes]:
     return [body for method, _, path, _, body in fake.requests if path == "/images/load"]
+
+
+def test_an_image_for_another_cpu_gets_a_warning(lab: Lab, source: ImageSource) -> None:
+    lab.node("same")
+    lab.node("other").answers["GET", "/version"] = (200, {"Arch": "s390x"})
+    lines = []
+    push(None, source, ["same", "other"], lambda *line: lines.append(line))
+    assert [node for node, line in lines if line.startswith("warning: web:1 is for")] == ["other"]
 
 
 def test_only_nodes_without_the_same_image_get_the_whole_archive(

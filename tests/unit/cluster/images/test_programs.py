@@ -1,0 +1,70 @@
+"""Programs for images, on machines that differ from the nodes."""
+
+import json
+import struct
+import tarfile
+import zipfile
+
+import pytest
+
+from provision.cluster.images import programs
+from provision.cluster.images.pack import Settings, Tree, pack
+from provision.errors import MachineError, UsageError
+from provision.stacks.example_images import download_traefik
+
+
+def arm_program(*, is_dynamic):
+    header = struct.pack("<5s13xH12xQ14x2H6x", b"\x7fELF\2", 183, 64, 56, 1)
+    return header + struct.pack("<I52x", 3 if is_dynamic else 1)
+
+
+@pytest.fixture
+def install(tmp_path, monkeypatch):
+    """Empty PATH, and return a function that puts a script on it."""
+    monkeypatch.setenv("PATH", str(tmp_path))
+
+    def write(name, script):
+        (tmp_path / name).write_text(f"#!/bin/sh\nPATH=/usr/bin:/bin\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+
+    return write
+
+
+def test_a_wheel_for_the_nodes_is_packed_without_pip_and_ldd(tmp_path, install, monkeypatch):
+    monkeypatch.setattr(programs.importlib.util, "find_spec", lambda _: None)
+    with pytest.raises(UsageError, match="needs pip or uv"):
+        programs.add_wheel(Tree(), "tool", tmp_path)
+    with zipfile.ZipFile(tmp_path / "offer", "w") as wheel:
+        wheel.writestr("tool", arm_program(is_dynamic=False))
+    install("uv", 'echo "$@" | grep manylinux_2_17_aarch64 && mv offer tool.whl')
+    programs.add_wheel(tree := Tree(), "tool", tmp_path, "arm64")
+    digest = pack("tool", tree, Settings(), tmp_path / "image").removeprefix("sha256:")
+    with tarfile.open(tmp_path / "image") as archive:
+        assert json.load(archive.extractfile(f"{digest}.json"))["architecture"] == "arm64"
+
+
+def test_a_dynamic_program_for_another_system_is_refused(tmp_path, install):
+    (tmp_path / "tool").write_bytes(arm_program(is_dynamic=True))
+    with pytest.raises(UsageError, match="needs libraries for Linux on arm64"):
+        programs.add_program(Tree(), tmp_path / "tool", "/tool")
+
+
+def test_a_later_package_provides_a_library(tmp_path_factory, install):
+    install("apt-get", 'touch "$3_1.deb"')
+    install("dpkg-deb", 'mkdir -p "$3/usr/lib"; cp /bin/sh "$3/usr/lib/$(basename "$2" _1.deb)"')
+    install("ldd", "echo 'liba => not found'; echo 'libb => /lib/libb (0x1)'")
+    with pytest.raises(UsageError, match="not installed: liba"):
+        programs.add_packages(Tree(), ["tool"], tmp_path_factory.mktemp("debs"))
+    programs.add_packages(tree := Tree(), ["tool", "liba", "libb"], tmp_path_factory.mktemp("debs"))
+    assert sorted(tree.files) == ["/usr/lib/liba", "/usr/lib/libb", "/usr/lib/tool"]
+
+
+def test_only_the_known_build_of_traefik_is_accepted(tmp_path, install):
+    with pytest.raises(UsageError, match="no client"):
+        download_traefik(tmp_path)
+    install("mamba", "echo offline; exit 1")
+    with pytest.raises(MachineError, match="offline"):
+        download_traefik(tmp_path)
+    install("mamba", 'mkdir -p "$5/bin"; echo other > "$5/bin/traefik"')
+    with pytest.raises(MachineError, match="does not have the SHA-256 checksum"):
+        download_traefik(tmp_path)
