@@ -26,17 +26,17 @@ def find(interface: str, ports: Sequence[int], senders: Sequence[str]) -> List[L
     from provision.agent.survey.network import TABLE  # A healthy network does not need it.
 
     firewalls = []
-    if "Status: active" in _output("ufw", "status"):
+    if "Status: active" in output("ufw", "status"):
         firewalls.append(["ufw"])
-    elif _output("firewall-cmd", "--state") == "running":
-        zone = _output("firewall-cmd", "--get-zone-of-interface=" + interface)
-        firewalls.append(["firewalld", zone or _output("firewall-cmd", "--get-default-zone")])
+    elif output("firewall-cmd", "--state") == "running":
+        zone = output("firewall-cmd", "--get-zone-of-interface=" + interface)
+        firewalls.append(["firewalld", zone or output("firewall-cmd", "--get-default-zone")])
     else:
         programs = {"ip6tables" if ":" in sender else "iptables" for sender in senders}
-        if any(iptables_can_drop(_output(program, "-S")) for program in programs):
+        if any(iptables_can_drop(output(program, "-S")) for program in programs):
             firewalls.append(["iptables"])
     with contextlib.suppress(ValueError, KeyError):
-        ruleset = json.loads(_output("nft", "--json", "list", "ruleset"))["nftables"]
+        ruleset = json.loads(output("nft", "--json", "list", "ruleset"))["nftables"]
         for chain in dropping_chains(ruleset, ports, senders):
             is_own = " ".join(chain[:2]) == TABLE
             firewalls.append(["provision"] if is_own else ["nftables", *chain])
@@ -49,8 +49,8 @@ def iptables_can_drop(rules: str) -> bool:
     while pending:
         chain = pending.pop()
         chains.add(chain)
-        targets = re.findall(rf"(?m)^-A {re.escape(chain)}(?: .*)? -[jg] (\S+)", rules)
-        pending += set(targets) - chains
+        jumps = re.findall(rf"(?m)^-A {re.escape(chain)}(?: .*)? -[jg] (\S+)", rules)
+        pending += set(jumps) - chains
     return "-P INPUT DROP" in rules or bool(chains & {"DROP", "REJECT"})
 
 
@@ -67,7 +67,7 @@ def dropping_chains(
         key = (rule["family"], rule["table"], rule["chain"])
         matches = [part["match"] for part in rule["expr"] if "match" in part]
         if {"accept": None} in rule["expr"] and all(
-            _field(match) == "saddr" and _can_match(match, ports, [sender])
+            field_of(match) == "saddr" and _can_match(match, ports, [sender])
             for match in matches
             for sender in senders
         ):
@@ -78,7 +78,7 @@ def dropping_chains(
     def can_drop(chain: _Chain, visited: Set[_Chain]) -> bool:
         visited.add(chain)
         statements = rules.get(chain, [])
-        jumps = [(chain[0], chain[1], target) for target in _targets(statements)]
+        jumps = [(chain[0], chain[1], target) for target in targets(statements)]
         return any("drop" in part or "reject" in part for part in statements) or any(
             can_drop(jump, visited) for jump in jumps if jump not in visited
         )
@@ -96,14 +96,14 @@ def dropping_chains(
     return chains
 
 
-def _targets(value: Any) -> Iterator[str]:
+def targets(value: Any) -> Iterator[str]:
     """Yield the chains that statements jump to, also those in verdict maps."""
     if isinstance(value, dict):
         if "target" in value:
             yield value["target"]
         value = list(value.values())
     for item in value if isinstance(value, list) else ():
-        yield from _targets(item)
+        yield from targets(item)
 
 
 def _can_match(match: Mapping[str, Any], ports: Sequence[int], senders: Sequence[str]) -> bool:
@@ -111,7 +111,7 @@ def _can_match(match: Mapping[str, Any], ports: Sequence[int], senders: Sequence
 
     Conditions on anything else, such as sizes, flags and lists of banned addresses, count as false.
     """
-    field, right = _field(match), match["right"]
+    field, right = field_of(match), match["right"]
     if field in ("iif", "iifname", "l4proto", "nfproto", "protocol", "nexthdr"):
         return True
     values = right["set"] if isinstance(right, dict) and "set" in right else right
@@ -121,19 +121,19 @@ def _can_match(match: Mapping[str, Any], ports: Sequence[int], senders: Sequence
     if field == "daddr" or (field == "dport" and str(right).startswith("@")):
         return not str(right).startswith("127.")
     return any(
-        any(_contains(value, item) for value in values) != is_negated
+        any(contains(value, item) for value in values) != is_negated
         for item in wanted.get(field, ())
     )
 
 
-def _field(match: Mapping[str, Any]) -> Any:
+def field_of(match: Mapping[str, Any]) -> Any:
     """Return what a condition tests, such as ``dport``; None for a combination of fields."""
     left = match["left"]
     selector = next(iter(left.values()), None) if isinstance(left, dict) else None
     return (selector.get("field") or selector.get("key")) if isinstance(selector, dict) else None
 
 
-def _contains(value: Any, item: Any) -> bool:
+def contains(value: Any, item: Any) -> bool:
     with contextlib.suppress(ValueError, TypeError):
         if isinstance(value, dict) and "prefix" in value:
             subnet = ipaddress.ip_network("{addr}/{len}".format(**value["prefix"]))
@@ -144,10 +144,10 @@ def _contains(value: Any, item: Any) -> bool:
     return bool(value == item)
 
 
-def _output(*command: str) -> str:
+def output(*command: str) -> str:
     """Return the output of a program; "" if it is missing or fails."""
     try:
-        output = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=20)
+        printed = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=20)
     except (OSError, subprocess.SubprocessError):
         return ""
-    return output.decode(errors="replace").strip()
+    return printed.decode(errors="replace").strip()

@@ -131,11 +131,20 @@ class Rollout:
             return steps
         if text := placement.why_waiting(self._specs):
             return [*steps, Fail(f"stack {stack.name} is deployed, but {text}", placement.advice)]
-        published = [n for n, s in self._specs.items() if s.get("EndpointSpec", {}).get("Ports")]
+        on_host = [
+            name
+            for name, spec in self._specs.items()
+            if any(row["Target"] == "host" for row in spec["TaskTemplate"].get("Networks") or ())
+        ]
+        serving = [
+            n
+            for n, s in self._specs.items()
+            if s.get("EndpointSpec", {}).get("Ports") or n in on_host
+        ]
         return [
             *steps,
             self._await(self._specs, is_unproven),
-            *[AwaitPorts(published)] * bool(published),
+            *[AwaitPorts(serving, on_host=on_host)] * bool(serving),
         ]
 
     def _keep_volumes(self) -> volumes.Volumes:

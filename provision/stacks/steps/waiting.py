@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from provision.access.swarm import container_of, node_name
 from provision.access.view import ClusterView
 from provision.agent.docker.convergence import Watch
 from provision.agent.docker.stack import require_kept
@@ -20,6 +22,7 @@ from provision.stacks.observe import resolve
 from provision.stacks.specs import Row, changes, image_of
 from provision.stacks.steps import Step
 from provision.stacks.steps.objects import REMOVAL_TIMEOUT
+from provision.verify.checks.firewall_advice import about_service_ports
 from provision.verify.checks.published import accepting_ports, closed_port_hint, is_serving
 from provision.waiting import attempts
 
@@ -91,10 +94,15 @@ class AwaitHealth(Step):
 
 @dataclass(frozen=True)
 class AwaitPorts(Step):
-    """Wait until the published ports of services accept connections."""
+    """Wait until the published ports of services accept connections, and examine the firewalls.
+
+    Parameters:
+        on_host: those of the services that use the nodes' own network.
+    """
 
     services: Collection[str]
     timeout: float = PORT_TIMEOUT
+    on_host: Collection[str] = ()
     reports_itself = True
 
     def describe(self) -> str:
@@ -106,6 +114,22 @@ class AwaitPorts(Step):
             r for r in nodes.manager.get("/services", query) if r["Spec"]["Name"] in self.services
         ]
         require_open_ports(nodes.view, rows, self.timeout)
+        names = {r["ID"]: node_name(nodes.cluster.nodes, r) for r in nodes.manager.get("/nodes")}
+        services = {row["ID"]: row for row in rows}
+        containers, published = defaultdict[str, list[str]](list), defaultdict[str, set[str]](set)
+        for task in nodes.manager.get("/tasks", {"filters": {"service": list(services)}}):
+            row, node = services.get(task["ServiceID"]), names.get(task.get("NodeID"))
+            if not (row and node and task["Status"]["State"] == "running"):
+                continue
+            if row["Spec"]["Name"] in self.on_host:
+                containers[node].append(container_of(task))
+                continue
+            for port in (row.get("Endpoint") or {}).get("Ports") or ():
+                holders = names.values() if port["PublishMode"] == "ingress" else [node]
+                for name in holders if port.get("PublishedPort") else ():
+                    published[name].add(f"{port['PublishedPort']}/{port['Protocol']}")
+        for line in about_service_ports(nodes.view, containers, published):
+            nodes.progress(line)
 
 
 @dataclass(frozen=True)

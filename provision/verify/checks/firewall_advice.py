@@ -1,16 +1,18 @@
-"""Describe blocked ports, and write the commands that open them to the cluster's nodes only."""
+"""Describe blocked ports, and write the commands that open them."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 from provision import grouping
 from provision.access.ports import Port
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent import service_ports
 from provision.agent.firewalls import find as find_firewalls
+from provision.errors import ProvisionError
 from provision.verify.checks.paths import ESP, Link, Measurement
 
 MAX_LINES = 6
@@ -187,6 +189,60 @@ def _rules(
             f'--add-rich-rule="{rule}"; done'
         )
         yield f"for p in {ports.replace(',', ' ')}; do {command}; done" if ports else command
+
+
+def about_service_ports(
+    view: ClusterView,
+    containers: Mapping[str, Sequence[str]],
+    published: Mapping[str, Collection[str]],
+) -> Iterator[str]:
+    """Yield a line for the ports that a firewall blocks, and for those that bypass it.
+
+    Parameters:
+        containers: the IDs of the containers in each node's own network.
+        published: the ports that Docker publishes on each node, such as ``80/tcp``.
+    """
+
+    def look(node: Node) -> dict[tuple[Firewall, bool], list[str]]:
+        own, ports = sorted(published.get(node.name, ())), dict[tuple[Firewall, bool], list[str]]()
+        arguments = containers.get(node.name, []), own, node.address
+        with suppress(ProvisionError, TypeError, ValueError, IndexError):  # no sudo, or malformed
+            rows = view.call(node, service_ports.closed, *arguments, action="read its firewall")
+            for firewall, port in rows:
+                if _is_valid(firewall) and re.fullmatch(r"[0-9]+/(tcp|udp)", port):
+                    ports.setdefault((tuple(firewall), port in own), []).append(port)
+        return ports
+
+    nodes = [node for node in view.nodes if containers.get(node.name) or published.get(node.name)]
+    groups: dict[tuple[Firewall, bool, bool, tuple[str, ...]], list[str]] = {}
+    for node, answer in view.ask_each(nodes, look)[0].items():
+        for key, closed in answer.items():
+            closed.sort(key=lambda port: (len(port), port))
+            groups.setdefault((*key, ":" in node.address, tuple(closed)), []).append(node.name)
+    for (firewall, is_published, is_ipv6, ports), names in groups.items():
+        kind, subject = firewall[0], f"{', '.join(ports)} on {grouping.names(names)}"
+        if is_published:
+            yield f"note: Docker publishes {subject}, which bypasses the input rules of {kind}"
+            continue
+        script = " && ".join(_opening(firewall, port, is_ipv6) for port in ports)
+        yield (
+            f"warning: {kind} blocks {subject}; to admit everyone, run "
+            f"`provision run {','.join(names)} --become -m shell -a '{script}'`"
+            + (f", and {_PERSISTENCE[kind]}" if kind in _PERSISTENCE else "")
+        )
+
+
+def _opening(firewall: Firewall, port: str, is_ipv6: bool) -> str:
+    """Return the command that opens a port to all senders, ahead of any rule against it."""
+    (kind, *place), (number, protocol) = firewall, port.split("/")
+    if kind == "ufw":  # It skips a new rule that differs from an old one only in its action.
+        return f"ufw prepend allow {port} && ufw allow {port}"
+    if kind == "nftables":
+        return f"nft insert rule {' '.join(place)} {protocol} dport {number} accept"
+    if kind == "firewalld":
+        command = f"firewall-cmd --zone={place[0]} --add-port={port}"
+        return f"{command} && {command} --permanent"
+    return f"ip{'6' * is_ipv6}tables -I INPUT -p {protocol} --dport {number} -j ACCEPT"
 
 
 def _elsewhere(measurement: Measurement, ports: Collection[Port], addresses: Sequence[str]) -> str:

@@ -85,7 +85,7 @@ def test_the_clusters_own_table_is_not_the_users_firewall(monkeypatch: pytest.Mo
     chain = {"family": "inet", "name": "input", "hook": "input", "policy": "drop"}
     ruleset = [{"chain": {**chain, "table": table}} for table in ("provision_ports", "filter")]
     outputs = {"nft": json.dumps({"nftables": ruleset})}
-    monkeypatch.setattr(firewalls, "_output", lambda program, *_: outputs.get(program, ""))
+    monkeypatch.setattr(firewalls, "output", lambda program, *_: outputs.get(program, ""))
     expected = [["provision"], ["nftables", "inet", "filter", "input"]]
     assert firewalls.find("eth0", [4789], ["10.0.0.1"]) == expected
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 
 import pytest
 
@@ -13,7 +15,9 @@ from provision.access.ports import PORTS
 from provision.access.view import ClusterView, Node
 from provision.transport.pool import SessionPool
 from provision.verify.checks import network
+from provision.verify.checks.firewall_advice import about_service_ports
 from provision.verify.checks.paths import ESP, measure
+from tests.data_keepers import IMAGE
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks.advice import follow_findings
@@ -72,6 +76,18 @@ def test_the_advice_opens_the_ports(
                 follow_findings(findings, lab.servers)
                 measurement = measure(view, PORTS)
                 assert (measurement.blocked, measurement.failures) == ({}, [])
+        container = second.run(
+            f"docker run -d --network host {IMAGE} /bin/busybox httpd -f -p 8443"
+        ).strip()
+        for addresses in families:
+            with view_of(lab, addresses) as view:
+                advice = partial(about_service_ports, view, {second.name: [container]}, {})
+                if addresses is families[0] or firewall == "iptables":
+                    (line,) = advice()
+                    assert f"{firewall} blocks 8443/tcp on {second.name}" in line
+                    second.run(line.split("'")[1])
+                assert list(advice()) == []
+        socket.create_connection((second.address, 8443), 30).close()
 
 
 def test_esp_and_small_interfaces_are_found(tmp_path_factory: pytest.TempPathFactory) -> None:

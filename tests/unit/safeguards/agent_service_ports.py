@@ -1,0 +1,5 @@
+"""Simulate ``provision.agent.service_ports``."""
+
+
+def closed(lab, machine, containers, published, address):
+    return []
