@@ -3,28 +3,23 @@ version: "3.8"
 
 services:
   traefik:
-    command:
-      - --entrypoints.web.address=:${TRAEFIK_PORT:-80}
-      - --providers.consulcatalog.endpoint.address=127.0.0.1:8500
-      - --providers.consulcatalog.exposedbydefault=false
-      - --providers.consulcatalog.refreshinterval=2s
-      - --ping.entrypoint=web
-      - --log.nocolor=true
-      - --global.checknewversion=false
-      - --global.sendanonymoususage=false
-      - --entrypoints.websecure.address=:443
-      - --entrypoints.websecure.http.tls=true
-      - --providers.file.filename=/tls.yml
-    configs: [{source: tls, target: /tls.yml}]
+    environment:
+      TRAEFIK_ENTRYPOINTS_WEBSECURE_ADDRESS: ":443"
+      TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_TLS: "true"
+      TRAEFIK_PROVIDERS_FILE_DIRECTORY: /dynamic
+    configs:
+      - {source: dynamic-tls, target: /dynamic/tls.yml}
+      - {source: tls, target: /tls.yml}  # for files that set a command with --providers.file.filename
     secrets: [certificate, key]
 
 configs:
-  tls:
+  tls: &tls
     content: |
       tls:
         stores:
           default:
             defaultCertificate: {certFile: /run/secrets/certificate, keyFile: /run/secrets/key}
+  dynamic-tls: *tls
 
 secrets:
   certificate:

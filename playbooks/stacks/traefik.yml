@@ -1,5 +1,5 @@
 # Run Traefik on every node. It routes requests to the services in Consul's catalog, where `consul_services: true`
-# registers Swarm services. `provision deploy example traefik` builds the image.
+# registers Swarm services. The other files traefik-*.yml add to this one.
 #
 # Traefik uses the nodes' own network. It therefore reaches Consul on the loopback interface, and listens on port 80
 # of every node without the routing mesh.
@@ -7,16 +7,17 @@ version: "3.8"
 
 services:
   traefik:
-    image: ${TRAEFIK_IMAGE:-provision-traefik:3}
-    command:
-      - --entrypoints.web.address=:${TRAEFIK_PORT:-80}
-      - --providers.consulcatalog.endpoint.address=127.0.0.1:8500
-      - --providers.consulcatalog.exposedbydefault=false
-      - --providers.consulcatalog.refreshinterval=2s
-      - --ping.entrypoint=web
-      - --log.nocolor=true
-      - --global.checknewversion=false
-      - --global.sendanonymoususage=false
+    image: ${TRAEFIK_IMAGE:-traefik:v3.7.1}
+    # Unlike arguments, the variables of several files are merged. Traefik ignores them if it gets any argument.
+    environment:
+      TRAEFIK_ENTRYPOINTS_WEB_ADDRESS: ":${TRAEFIK_PORT:-80}"
+      TRAEFIK_PROVIDERS_CONSULCATALOG_ENDPOINT_ADDRESS: 127.0.0.1:8500
+      TRAEFIK_PROVIDERS_CONSULCATALOG_EXPOSEDBYDEFAULT: "false"
+      TRAEFIK_PROVIDERS_CONSULCATALOG_REFRESHINTERVAL: 2s
+      TRAEFIK_PING_ENTRYPOINT: web
+      TRAEFIK_LOG_NOCOLOR: "true"
+      TRAEFIK_GLOBAL_CHECKNEWVERSION: "false"
+      TRAEFIK_GLOBAL_SENDANONYMOUSUSAGE: "false"
     networks:
       - host
     healthcheck:

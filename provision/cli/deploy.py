@@ -204,20 +204,36 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     traefik  Traefik on port 80 of every node, with routes from Consul's catalog
 
     No registry is needed. The stacks are in playbooks/stacks/. Their variables, such as WEB_PAGE,
-    come from the environment. With the PEM files TRAEFIK_CERTIFICATE and TRAEFIK_KEY, Traefik also
-    serves HTTPS on port 443.
+    come from the environment. Set those of Traefik in every deployment:
+
+    \b
+    TRAEFIK_ACME_EMAIL   get and renew certificates for HTTPS, on one node
+    TRAEFIK_CERTIFICATE  serve HTTPS with this PEM file and TRAEFIK_KEY
+    TRAEFIK_ROUTES       a file with routes to services that publish no port
+    TRAEFIK_IMAGE        another image than Traefik's own
     """
     from provision.stacks import examples
     from provision.stacks.request import DeployOptions
 
     options = DeployOptions(detach=detach, timeout=timeout)
 
+    with_cluster = settings(ctx).with_cluster
+
+    def show(node: str, line: str) -> None:
+        progress(node, with_cluster(line))
+
     def plan(cluster: Cluster) -> list[Step]:
-        return [step.bound(cluster) for step in examples.plan(cluster, example, options, progress)]
+        return [step.bound(cluster) for step in examples.plan(cluster, example, options, show)]
 
     change_services(ctx, plan)
-    click.echo(f"{example}: {examples.EXAMPLES[example].summary}")
-    _show_example_commands(open_cluster(ctx), example)
+    cluster = open_cluster(ctx)
+    if example == "traefik" and any(map(os.environ.get, ("TRAEFIK_ROUTES", "TRAEFIK_ACME_EMAIL"))):
+        nodes = ", ".join(examples.nodes_running(cluster, example)) or "the nodes of its tasks"
+        click.echo(f"traefik: HTTPS on port 443; point your DNS records at {nodes}")
+        steps([("provision docker service logs traefik_traefik", "show Traefik's errors")])
+    else:
+        click.echo(f"{example}: {examples.EXAMPLES[example].summary}")
+        _show_example_commands(cluster, example)
 
 
 def _show_example_commands(cluster: Cluster, name: str) -> None:

@@ -20,7 +20,11 @@ SECTIONS = {
         "RESTIC_PASSWORD": "Password of the backups. restic's other variables apply too, except "
         "for its host name, progress rate and source repository.",
         "PROVISION_PULL": "`never` keeps `provision test` from pulling the "
-        "[images of platforms](../molecule.md#platforms). The default is `missing`.",
+        "[images of platforms](../molecule.md#platforms), and `deploy example` from choosing "
+        "[Traefik's own image](../stacks.md#traefiks-image) if the nodes lack it. "
+        "The default is `missing`.",
+        "TRAEFIK_ROUTES": "One of the "
+        "[variables of the Traefik example](../stacks.md#route-requests-with-traefik).",
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",
         "PROVISION_DEBIAN_ARCHIVE": "URL of Debian's archive, for "
