@@ -25,8 +25,8 @@ from provision.resources import resource
 from provision.stacks import commands, project
 from provision.stacks.example_images import APPLETS as APPLETS
 from provision.stacks.example_images import (
+    BUILT_TRAEFIK,
     OFFICIAL_TRAEFIK,
-    TRAEFIK_VERSION,
     add_traefik_files,
     add_web_files,
 )
@@ -82,7 +82,7 @@ EXAMPLES: Mapping[str, Example] = {
     ),
     "traefik": Example(
         "traefik.yml",
-        f"provision-traefik:{TRAEFIK_VERSION}",
+        BUILT_TRAEFIK,
         Settings(entrypoint=["/usr/local/bin/traefik"], ports=["80"]),
         add_traefik_files,
         "Traefik on port 80 of every node, with routes from Consul's catalog",
@@ -145,7 +145,7 @@ def plan(
     image = os.environ.get(_IMAGE_VARIABLES[name])
     if not image and name == "traefik":
         if reason := _why_not_official(cluster, running):
-            progress("", f"note: conda-forge's build replaces {OFFICIAL_TRAEFIK}: {reason}")
+            progress("", f"note: a third party's build replaces {OFFICIAL_TRAEFIK}: {reason}")
         else:
             image = OFFICIAL_TRAEFIK
     deploy = Deploy(name, image or example.image, options, progress)

@@ -35,9 +35,9 @@ def test_nothing_is_built_for_an_image_of_the_user(lab, monkeypatch):
     assert len(lab.running("traefik_traefik")) == len(lab.machines)
 
 
-def test_the_fallback_is_refused_for_another_cpu(lab, monkeypatch):
+def test_the_fallback_is_refused_for_mixed_cpus(lab, monkeypatch):
     monkeypatch.setattr(example_images, "_cpus", lambda _: ["aarch64", "x86_64"])
-    monkeypatch.setattr(example_images, "download_traefik", None)
+    monkeypatch.setattr(example_images, "add_wheel", None)
     lab.refuse(DEPLOY, "no other build for aarch64")
     lab.refuse("deploy example web", "different CPUs")
 
