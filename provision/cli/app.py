@@ -97,6 +97,8 @@ class RootGroup(LazyGroup):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args in (["logs", "--help"], ["logs", "-h"]):
+            args = ["docker", "--help"]  # Docker's own help would need a cluster.
         if args and args[0] in SHORTCUTS:
             args = [*SHORTCUTS[args[0]].split(), *args[1:]]
         return super().resolve_command(ctx, args)

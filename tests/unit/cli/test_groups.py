@@ -109,6 +109,7 @@ def test_a_shortcut_runs_the_command_of_the_cluster(name, capsys):
 def test_logs_passes_its_arguments_to_docker():
     name, _, arguments = cli.resolve_command(click.Context(cli), ["logs", "-f", "web"])
     assert [name, *arguments] == ["docker", "service", "logs", "-f", "web"]
+    assert cli.resolve_command(click.Context(cli), ["logs", "--help"])[2] == ["--help"]
 
 
 @pytest.mark.parametrize(
