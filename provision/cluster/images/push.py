@@ -283,10 +283,11 @@ def _load(
 def _show_progress(
     fanout: Fanout, size: int, finished: threading.Event, progress: LineProgress
 ) -> None:
-    reported_bytes = -1
-    while not finished.wait(_PROGRESS_INTERVAL):
+    reported_bytes, interval = -1, _PROGRESS_INTERVAL
+    while not finished.wait(interval):
+        interval = min(interval * 1.5, _PROGRESS_INTERVAL * 10)
         if fanout.is_complete:
-            progress("", f"sent all {fanout.sent >> 20} MiB; the nodes are unpacking the image")
+            progress("", "sent everything; the nodes are unpacking the image")
             return
         if fanout.sent != reported_bytes:
             reported_bytes = fanout.sent
