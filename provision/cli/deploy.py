@@ -228,7 +228,9 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     change_services(ctx, plan)
     cluster = open_cluster(ctx)
     if example == "traefik" and any(map(os.environ.get, ("TRAEFIK_ROUTES", "TRAEFIK_ACME_EMAIL"))):
-        nodes = ", ".join(examples.nodes_running(cluster, example)) or "the nodes of its tasks"
+        labels = {name: f"{name} ({at.address})" for name, at in cluster.endpoints.items()}
+        names = examples.nodes_running(cluster, example)
+        nodes = ", ".join(labels.get(name, name) for name in names) or "the nodes of its tasks"
         click.echo(f"traefik: HTTPS on port 443; point your DNS records at {nodes}")
         steps([("provision docker service logs traefik_traefik", "show Traefik's errors")])
     else:

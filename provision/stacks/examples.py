@@ -34,6 +34,7 @@ from provision.stacks.observe import REGISTRY_TIMEOUT
 from provision.stacks.planning.images import written_name
 from provision.stacks.request import DeployOptions
 from provision.stacks.specs import Row
+from provision.stacks.traefik_inputs import PATHS, check_files, forgotten
 
 _TRAEFIK_FILES = {
     "traefik-routes.yml": ("TRAEFIK_ROUTES",),
@@ -43,7 +44,6 @@ _TRAEFIK_FILES = {
 }
 """The additional Compose files, and the variables that select each."""
 _IMAGE_VARIABLES = {"web": "WEB_IMAGE", "traefik": "TRAEFIK_IMAGE"}
-_PATHS = ("TRAEFIK_CERTIFICATE", "TRAEFIK_KEY", "TRAEFIK_ROUTES", "TRAEFIK_ACME_CA")
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +133,8 @@ def plan(
     """Plan a deployment. Invalid variables and a missing swarm are refused before the build."""
     example = EXAMPLES[name]
     require(cluster, example)
+    if name == "traefik":
+        check_files(os.environ)
     (spec,) = _stack(cluster, name, example.image, check=True).services
     running = _service(cluster, name).get("Spec")
     if name == "traefik" and running and running["Mode"].keys() != spec["Mode"].keys():
@@ -142,6 +144,8 @@ def plan(
             hint="set the variable as in the last deployment, or first run "
             "`provision deploy rm traefik`, which keeps the certificates",
         )
+    for warning in forgotten(running, os.environ) if running else ():
+        progress("", warning)
     image = os.environ.get(_IMAGE_VARIABLES[name])
     if not image and name == "traefik":
         if reason := _why_not_official(cluster, running):
@@ -204,9 +208,10 @@ def require(cluster: Cluster, example: Example) -> None:
         if variables.get("consul_services", variables.get("monitoring")) is not True:
             raise UsageError(
                 f"services on {host.name} are not registered in Consul, where Traefik finds them",
-                hint=f"set `consul: {{services: true}}` in the cluster's {FILE}, and run "
+                hint="name a file of routes in TRAEFIK_ROUTES; or "
+                f"set `consul: {{services: true}}` in the cluster's {FILE}, and run "
                 f"`provision bootstrap consul` in that folder; `provision init {cluster.name}` "
-                "writes the file if the cluster has none; or set TRAEFIK_ROUTES",
+                "writes the file if the cluster has none",
             )
 
 
@@ -246,7 +251,7 @@ def variables(
         password = path.read_text(encoding="ascii").strip()
     elif not check:
         cluster.store.write_file(path, password + "\n")
-    files = {n: str(Path(environment[n]).absolute()) for n in _PATHS if environment.get(n)}
+    files = {n: str(Path(environment[n]).absolute()) for n in PATHS if environment.get(n)}
     return {"WEB_ACCOUNTS": f"/private:admin:{password}\n", **environment, **files}
 
 

@@ -1,5 +1,6 @@
 """The image and the forms of the Traefik example."""
 
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -49,3 +50,32 @@ def test_acme_has_one_replica_and_is_not_dropped_by_a_forgotten_variable(lab, mo
     assert len(lab.running("traefik_traefik")) == 1
     monkeypatch.delenv("TRAEFIK_ACME_EMAIL")
     lab.refuse(DEPLOY, "deploy rm traefik")
+
+
+def test_routes_with_mistakes_are_refused(lab):
+    lab.push(OFFICIAL_TRAEFIK, "traefik")
+    file = Path("routes.yml")
+    file.write_text("http: {routers: {}")
+    lab.refuse(DEPLOY, "routes.yml:", 4)
+    file.write_text("http: {routers: {a: {service: shp}}, services: {shop: {}}}")
+    lab.refuse(DEPLOY, "unknown service shp")
+    file.unlink()
+    lab.refuse(DEPLOY, "cannot read routes.yml")
+    for text in ("http: {routers: {a: {service: api@internal}}}", "{{ if true }}http: {{ end }}"):
+        file.write_text(text)
+        lab.run(DEPLOY)
+
+
+def test_a_wrong_key_is_refused_and_a_forgotten_certificate_is_named(lab, monkeypatch):
+    lab.push(OFFICIAL_TRAEFIK, "traefik")
+    for name in "ab":
+        command = f"openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout {name}.key"
+        Path(f"{name}.pem").write_bytes(subprocess.check_output(command.split()))
+    with monkeypatch.context() as patch:
+        patch.setenv("TRAEFIK_CERTIFICATE", "a.pem")
+        patch.setenv("TRAEFIK_KEY", "b.key")
+        lab.refuse(DEPLOY, "b.key is not the key")
+        patch.setenv("TRAEFIK_KEY", "a.key")
+        lab.run(DEPLOY)
+        assert "no longer set" not in lab.run(DEPLOY)
+    assert "TRAEFIK_CERTIFICATE is no longer set" in lab.run(f"{DEPLOY} --check")

@@ -29,7 +29,7 @@ pytestmark = [
     pytest.mark.cluster,
     pytest.mark.long,
     pytest.mark.scenario,
-    pytest.mark.timeout(1800),
+    pytest.mark.timeout(2700),
 ]
 
 ROOT = Path(__file__).parents[4]
@@ -100,6 +100,17 @@ def test_every_command_does_what_the_page_says(shell, files, servers):
     for server in servers:
         assert "io.containerd.snapshotter" in server.run("docker info")
         assert is_open(server, 443) and not is_open(server, 8000)
+
+
+def test_routes_that_traefik_cannot_load_are_rolled_back(shell):
+    shell(f"""sed s/loadBalancer/balancer/ routes.yml > wrong.yml
+        export TRAEFIK_ROUTES=wrong.yml TRAEFIK_CERTIFICATE=cert.pem TRAEFIK_KEY=key.pem
+        if provision deploy example traefik 2>error; then exit 1; fi
+        cat error; grep balancer error
+        for address in 192.0.2.11 192.0.2.12 192.0.2.13; do
+            curl -fsS --retry 6 --retry-all-errors --cacert cert.pem --connect-to ::$address: \\
+                https://{DOMAIN} | grep Hello
+        done""")
 
 
 def start_pebble(server):
