@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from provision.machines.filelock import file_lock
+from provision.machines.places import cache_directory
 from tests import forked, platform_images
 from tests.compat import ansible_venv
 from tests.differential.scenarios import CONTAINERS, EDITED, SETTINGS
@@ -40,13 +42,16 @@ def test_verdicts_agree_unless_all_checks_are_skipped(name, tmp_path):
     if name in CONTAINERS:
         platform_images.build()
     ours = case.run(tmp_path / "ours")
-    theirs = subprocess.run(
-        ["molecule", "test"],
-        cwd=case.write(tmp_path / "theirs"),
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-    )
+    # Molecule names containers after their platforms, so one case would destroy another's.
+    lock = (cache_directory() if name in CONTAINERS else tmp_path) / "molecule.lock"
+    with file_lock(lock, lambda pid: None):
+        theirs = subprocess.run(
+            ["molecule", "test"],
+            cwd=case.write(tmp_path / "theirs"),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+        )
     output = ours.stdout + theirs.stdout + theirs.stderr
     assert "Traceback" not in theirs.stderr
     assert ours.returncode == case.code, output
