@@ -33,7 +33,7 @@ DEBOPS_ROLES = (
     "sudo",
 )
 LONG_ROLES = ("nginx", "pki")
-"""Roles with more than 50 tasks."""
+"""Roles with more than 50 tasks. nginx is first, because Ansible fails on its settings for TLS."""
 ANSIBLE, MITOGEN = "ansible, pipelining", "ansible with Mitogen"
 
 
@@ -61,9 +61,14 @@ def converged(bench_nodes: Nodes, role: str, rounds: int) -> dict[str, Measureme
     playbook = bench_nodes.directory / "role.yml"
     # DebOps stores passwords in that folder, and could request public certificates.
     variables = {"secret": str(bench_nodes.directory / "secret"), "pki_acme": False}
-    playbook.write_text(
-        json.dumps([{"hosts": "all", "become": True, "vars": variables, "roles": [role]}])
-    )
+    play = {"hosts": "all", "become": True, "vars": variables, "roles": [role]}
+    if role == "debops.debops.nginx":  # The default makes ansible-core 2.19 crash in a filter.
+        variables["nginx_status_localhost"] = ["127.0.0.1/32"]
+    if role == "debops.debops.pki":  # It needs a domain, and its folders among the secrets.
+        variables |= dict.fromkeys(("pki_default_domain", "pki_ca_domain"), "example.test")
+        variables["secret_directories"] = ["{{ pki_env_secret_directories }}"]
+        play["pre_tasks"] = [{"import_role": {"name": role, "tasks_from": "main_env"}}]
+    playbook.write_text(json.dumps([play]))
     runners = contenders(bench_nodes, playbook)
     for _ in range(2):  # Some roles need the facts that their first run has left.
         measure_once(runners[0])
