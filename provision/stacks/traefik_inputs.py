@@ -61,6 +61,7 @@ def _mapping(value: Any) -> Mapping[Any, Any]:
 def forgotten(running: Row, environment: Mapping[str, str]) -> Iterator[str]:
     """Yield a warning for each file that the running service has, and would lose."""
     for config in running["TaskTemplate"]["ContainerSpec"].get("Configs") or ():
-        name = _TARGETS.get(config.get("File", {}).get("Name"))
+        target = config.get("File", {}).get("Name")
+        name = _TARGETS.get(target)
         if name and not environment.get(name):
             yield f"warning: {name} is no longer set, so Traefik stops using that file"
