@@ -69,7 +69,7 @@ def add_web_files(tree: Tree, folder: Path, cluster: Cluster) -> None:
 
 
 def add_traefik_files(tree: Tree, folder: Path, cluster: Cluster) -> None:
-    """Add conda-forge's build of Traefik, or a third party's wheel where that is not to be had."""
+    """Add conda-forge's build of Traefik, or a third party's wheel if that is unavailable."""
     cpu = ", ".join(_cpus(cluster))
     if cpu not in _WHEEL_HASHES:
         raise UsageError(

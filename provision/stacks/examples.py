@@ -34,7 +34,7 @@ from provision.stacks.observe import REGISTRY_TIMEOUT
 from provision.stacks.planning.images import written_name
 from provision.stacks.request import DeployOptions
 from provision.stacks.specs import Row
-from provision.stacks.traefik_inputs import PATHS, check_files, forgotten
+from provision.stacks.traefik_inputs import PATHS, check_files, describe_dropped_files
 
 _TRAEFIK_FILES = {
     "traefik-routes.yml": ("TRAEFIK_ROUTES",),
@@ -144,7 +144,7 @@ def plan(
             hint="set the variable as in the last deployment, or first run "
             "`provision deploy rm traefik`, which keeps the certificates",
         )
-    for warning in forgotten(running, os.environ) if running else ():
+    for warning in describe_dropped_files(running, os.environ) if running else ():
         progress("", warning)
     image = os.environ.get(_IMAGE_VARIABLES[name])
     if not image and name == "traefik":

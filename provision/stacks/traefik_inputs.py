@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from provision.errors import UsageError
+from provision.errors import DataError
 from provision.located import parse_compose
 from provision.stacks.specs import Row
 from provision.text_files import decode, read_bytes
@@ -23,7 +23,7 @@ def check_files(environment: Mapping[str, str]) -> None:
         try:
             content = read_bytes(Path(path))
         except OSError as error:
-            raise UsageError(
+            raise DataError(
                 f"cannot read {path}: {error.strerror}", hint=f"correct the variable {name}"
             ) from None
         if name == "TRAEFIK_ROUTES" and b"{{" not in content:  # Traefik renders Go templates.
@@ -35,7 +35,7 @@ def check_files(environment: Mapping[str, str]) -> None:
         try:
             context.load_cert_chain(certificate, key, password="")
         except ssl.SSLError:
-            raise UsageError(
+            raise DataError(
                 f"{key} is not the key of a certificate at the start of {certificate}",
                 hint="name a matching pair of PEM files without a passphrase in "
                 "TRAEFIK_CERTIFICATE and TRAEFIK_KEY",
@@ -48,7 +48,7 @@ def _check_routes(routes: Any, path: str) -> None:
         for name, router in _mapping(section.get("routers")).items():
             service = str(_mapping(router).get("service", ""))
             if service and "@" not in service and service not in services:
-                raise UsageError(
+                raise DataError(
                     f"router {name} in {path} leads to the unknown service {service}",
                     hint="use a name from `services` in that file",
                 )
@@ -58,7 +58,7 @@ def _mapping(value: Any) -> Mapping[Any, Any]:
     return value if isinstance(value, Mapping) else {}
 
 
-def forgotten(running: Row, environment: Mapping[str, str]) -> Iterator[str]:
+def describe_dropped_files(running: Row, environment: Mapping[str, str]) -> Iterator[str]:
     """Yield a warning for each file that the running service has, and would lose."""
     for config in running["TaskTemplate"]["ContainerSpec"].get("Configs") or ():
         target = config.get("File", {}).get("Name")

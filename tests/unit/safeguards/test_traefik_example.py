@@ -58,9 +58,9 @@ def test_routes_with_mistakes_are_refused(lab):
     file.write_text("http: {routers: {}")
     lab.refuse(DEPLOY, "routes.yml:", 4)
     file.write_text("http: {routers: {a: {service: shp}}, services: {shop: {}}}")
-    lab.refuse(DEPLOY, "unknown service shp")
+    lab.refuse(DEPLOY, "unknown service shp", 4)
     file.unlink()
-    lab.refuse(DEPLOY, "cannot read routes.yml")
+    lab.refuse(DEPLOY, "cannot read routes.yml", 4)
     for text in ("http: {routers: {a: {service: api@internal}}}", "{{ if true }}http: {{ end }}"):
         file.write_text(text)
         lab.run(DEPLOY)
@@ -74,7 +74,7 @@ def test_a_wrong_key_is_refused_and_a_forgotten_certificate_is_named(lab, monkey
     with monkeypatch.context() as patch:
         patch.setenv("TRAEFIK_CERTIFICATE", "a.pem")
         patch.setenv("TRAEFIK_KEY", "b.key")
-        lab.refuse(DEPLOY, "b.key is not the key")
+        lab.refuse(DEPLOY, "b.key is not the key", 4)
         patch.setenv("TRAEFIK_KEY", "a.key")
         lab.run(DEPLOY)
         assert "no longer set" not in lab.run(DEPLOY)
