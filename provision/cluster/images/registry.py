@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import shutil
 import tempfile
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 import yaml
@@ -24,6 +25,7 @@ from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.credentials import certificates
 from provision.cluster.credentials.docker_tls import RENEW_BEFORE, TlsFiles
 from provision.cluster.gate.executor import Execution, execute
+from provision.cluster.images.elf import own_architecture
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.push import LineProgress, Pushed, push
@@ -37,6 +39,7 @@ from provision.runner.events import Subscriber
 
 DEFAULT_IMAGE = "provision-registry:2"
 """The image that provision builds from Debian's package."""
+OFFICIAL_IMAGE = "registry:2.8.3"
 PACKAGE = "docker-registry"
 PORT = 5000
 
@@ -133,6 +136,9 @@ def run(
     def plan(execution: Execution) -> list[Step]:
         registry = _declare(execution.cluster, node, host, port, image)
         answering_manager(execution.operation(Operation).view)  # The registry needs a swarm.
+        if reason := _why_not_packed(execution.cluster, registry):
+            progress("", f"note: {registry.node} has to pull {OFFICIAL_IMAGE}: {reason}")
+            registry = replace(registry, image=OFFICIAL_IMAGE)
         has_run = _variables_file(execution.store).exists()
         old = registry_of(execution.cluster) if has_run else registry
         effect = Effect("restart", "service", "registry", old.node)
@@ -216,6 +222,18 @@ def _digest(engine: Engine, image: str) -> str | None:
     with suppress(ModuleFailed):
         return with_digest(engine, image, {})
     return None
+
+
+def _why_not_packed(cluster: Cluster, registry: Registry) -> str:
+    """Return why this machine cannot build the default image that the node needs, or ""."""
+    engine = engine_of(cluster, registry.node)
+    with engine_errors(registry.node):
+        if registry.image != DEFAULT_IMAGE or images.find_image(engine, DEFAULT_IMAGE):
+            return ""
+        if not shutil.which("apt-get"):
+            return f"this machine has no apt to get Debian's {PACKAGE}"
+        cpu = engine.get("/version")["Arch"]
+    return "" if cpu == own_architecture() else f"this machine cannot build an image for {cpu}"
 
 
 def _load_default_image(cluster: Cluster, node: str, progress: LineProgress) -> None:

@@ -16,6 +16,8 @@ def answer(machine, method, parts, query, body):
         and machine.entry["Role"] == "manager"
     )
     match parts:
+        case ["version"]:
+            return {"Arch": "amd64"}
         case ["info"]:
             swarm = {
                 "LocalNodeState": "active" if machine.swarm else "inactive",
