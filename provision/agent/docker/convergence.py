@@ -310,7 +310,9 @@ def _reasons(engine: Engine, services: List[Dict[str, Any]]) -> str:
         tasks = attempts_of(engine, service)
         failed = [task for task in tasks if (task.get("Status") or {}).get("Err")]
         # Failed tasks have more useful errors than tasks that are waiting for resources.
-        failed = [task for task in failed if _has_failed(task)] or failed
+        # A task that was given up while it waited keeps its error, which explains nothing.
+        wanted = [task for task in failed if task["DesiredState"] != "shutdown"]
+        failed = [task for task in failed if _has_failed(task)] or wanted
         if failed:
             failed.sort(key=lambda task: str(task["Status"].get("Timestamp")), reverse=True)
             state = failed[0]["Status"].get("State")

@@ -163,3 +163,11 @@ def test_the_log_and_errors_of_an_earlier_version_are_not_shown(fake: FakeEngine
     assert "exit (3)\nlast log lines of broken:\n  | oops" in watch(fake, service, tasks)
     service["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] = "new"
     assert watch(fake, service, tasks).endswith("broken: 0/1")
+
+
+@pytest.mark.parametrize("desired", ["running", "shutdown"])
+def test_only_a_task_that_still_waits_for_a_node_is_blamed(fake, desired):
+    status = {"State": "pending", "Err": "host-mode port already in use"}
+    task = task_row("pending", DesiredState=desired) | {"Status": status}
+    message = watch(fake, {"ID": "s1", "Spec": SERVICE}, [task])
+    assert ("port already in use" in message) == (desired == "running")
