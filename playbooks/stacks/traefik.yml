@@ -31,6 +31,7 @@ services:
       update_config:
         parallelism: 1
         order: stop-first
+        delay: 3s  # Without it, Swarm stops the next task before it has seen that this one failed.
         failure_action: rollback
       restart_policy:
         delay: 2s

@@ -105,8 +105,9 @@ def test_every_command_does_what_the_page_says(shell, files, servers):
 def test_routes_that_traefik_cannot_load_are_rolled_back(shell):
     shell(f"""sed s/loadBalancer/balancer/ routes.yml > wrong.yml
         export TRAEFIK_ROUTES=wrong.yml TRAEFIK_CERTIFICATE=cert.pem TRAEFIK_KEY=key.pem
-        if provision deploy example traefik 2>error; then exit 1; fi
+        if provision deploy example traefik >error 2>&1; then exit 1; fi
         cat error; grep balancer error
+        if grep -E 'traefik: [01]/3|port already in use' error; then exit 1; fi
         for address in 192.0.2.11 192.0.2.12 192.0.2.13; do
             curl -fsS --retry 6 --retry-all-errors --cacert cert.pem --connect-to ::$address: \\
                 https://{DOMAIN} | grep Hello
