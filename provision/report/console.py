@@ -207,7 +207,7 @@ def still_running(entries: list[UnderWay], now: float) -> list[str]:
         same_task = [entry for entry in entries if entry.path == path]
         hosts = ", ".join(entry.host for entry in same_task)
         longest = max(now - entry.since for entry in same_task)
-        lines.append(f"still running: [{hosts}] {path}: {seconds(longest)}")
+        lines.append(f"still running: [{hosts}] {path}".rstrip() + f": {seconds(longest)}")
         lines += [f"    {entry.host}: {entry.output}" for entry in same_task if entry.output]
     return lines
 

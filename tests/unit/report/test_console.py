@@ -113,11 +113,13 @@ def test_reminders_show_hosts_and_their_last_line() -> None:
         UnderWay("n1", 1, "web : Install", 100.0, "Unpacking foo"),
         UnderWay("n2", 1, "web : Install", 103.0),
         UnderWay("n3", 2, "other", 110.0),
+        UnderWay("Swarm", 3, "", 110.0),
     ]
     assert still_running(entries, 118.0) == [
         "still running: [n1, n2] web : Install: 18 s",
         "    n1: Unpacking foo",
         "still running: [n3] other: 8.0 s",
+        "still running: [Swarm]: 8.0 s",
     ]
 
 
