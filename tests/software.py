@@ -32,6 +32,9 @@ if DOCKER_REPOSITORY:
 
 OPTIONS = ("-e", json.dumps(SOFTWARE))
 
+PATIENT_GOSSIP = 'gossip_lan {\nprobe_interval = "10s"\nprobe_timeout = "5s"\n}'
+"""For emulated VMs. They pause for seconds under load, which Consul's defaults count as failure."""
+
 NO_REGISTRY = "127.0.0.1:9/"
 """A prefix for images that do not exist. Without it, a node asks Docker Hub."""
 

@@ -5,6 +5,7 @@ tests/integration/machines/virtualbox explains which parts of VirtualBox are rea
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 
@@ -12,23 +13,25 @@ import pytest
 
 from provision.resources import resource
 from tests.integration.machines.virtualbox.installation import host
+from tests.software import PATIENT_GOSSIP
 
 pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 
 
 # Three emulated managers on two cores miss Raft's heartbeats, and a login can take a minute.
-SETTINGS = """\
-name: swarm
-managers: 1
-driver_options: {login-timeout: "120"}
-"""
+SETTINGS = {
+    "name": "swarm",
+    "managers": 1,
+    "driver_options": {"login-timeout": "120"},
+    "consul": {"extra_config": PATIENT_GOSSIP},
+}
 
 
 @pytest.fixture(scope="module")
 def virtualbox(tmp_path_factory):
     with host(tmp_path_factory.mktemp("virtualbox")) as virtualbox:
         virtualbox.publish_image()
-        (virtualbox.folder / "provision.yaml").write_text(SETTINGS)
+        (virtualbox.folder / "provision.yaml").write_text(json.dumps(SETTINGS))
         yield virtualbox
 
 

@@ -9,6 +9,7 @@ PROVISION_TEST_KEEP  a folder in which the machines are kept for the next run
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 import signal
 import subprocess
@@ -25,6 +26,7 @@ from provision.machines.vagrant import box as vagrant_box
 from provision.machines.vagrant import box_files as vagrant_box_files
 from provision.resources import resource
 from tests.integration.machine_cli import MachineCli
+from tests.software import PATIENT_GOSSIP
 
 NODES = int(os.environ.get("PROVISION_TEST_VMS", "3"))
 # The box includes the Docker Engine and the dependencies of Consul's package, because an emulated
@@ -161,6 +163,8 @@ def kill_after_output(text: str, cluster: Cluster, *arguments: str) -> None:
 @pytest.fixture(scope="session")
 def cluster(machines: Cluster) -> Cluster:
     """Bootstrap and verify the machines."""
+    variables = machines.directory / "group_vars" / "all" / "emulation.yml"
+    variables.write_text(json.dumps({"consul_extra_config": PATIENT_GOSSIP}))
     machines.provision("bootstrap")
     # A node that misses three heartbeats counts as down, and its tasks are restarted. The default
     # of five seconds is too short for an emulated machine that is starting a container.
