@@ -51,7 +51,7 @@ class Cluster:
         return self.folder / ".provision" / "clusters" / self.name
 
     def provision(self, command: str, *arguments: str) -> None:
-        run([command, "--cluster", self.name, *arguments], self.folder)
+        run([command, *arguments, "--cluster", self.name], self.folder)
 
     def ssh(self, node: str, command: str) -> str:
         """Run a shell command as root. OpenSSH checks the pinned host keys."""

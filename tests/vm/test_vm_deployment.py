@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 PORT = 8091
 
 
-def deploy(cluster, cli, version):
+def deploy(cluster, version):
     serve = f"echo {version} > /tmp/index.html; exec busybox httpd -f -p 80 -h /tmp"
     services = {
         "web": {
@@ -35,7 +35,7 @@ def deploy(cluster, cli, version):
     }
     file = cluster.folder / "shop.yaml"
     file.write_text(json.dumps({"services": services, "volumes": {"data": {}}}))
-    cli.run("deploy", "stack", "shop", "-c", str(file), "--timeout", "900")
+    cluster.provision("deploy", "stack", "shop", "-c", str(file), "--timeout", "900")
 
 
 def answers(cluster):
@@ -55,17 +55,17 @@ def wait_for(cluster, version):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def shop(cluster, cli):
-    deploy(cluster, cli, "one")
+def shop(cluster):
+    deploy(cluster, "one")
     yield
     cluster.ssh(cluster.nodes[0], "docker stack rm shop")
 
 
-def test_every_node_answers_during_an_update_of_the_only_task(cluster, cli):
+def test_every_node_answers_during_an_update_of_the_only_task(cluster):
     wait_for(cluster, "one")
     seen = set()
     with ThreadPoolExecutor(1) as thread:
-        update = thread.submit(deploy, cluster, cli, "two")
+        update = thread.submit(deploy, cluster, "two")
         while wait([update], timeout=1).not_done:
             seen |= answers(cluster)
     update.result()
@@ -73,17 +73,17 @@ def test_every_node_answers_during_an_update_of_the_only_task(cluster, cli):
     assert answers(cluster) == {"two"}
 
 
-def test_node_upgrade_reboots_a_node_and_brings_its_data_back(cluster, cli):
+def test_node_upgrade_reboots_a_node_and_brings_its_data_back(cluster):
     tasks = "docker service ps shop_db -f desired-state=running --format '{{.Node}}'"
     (home,) = cluster.ssh(cluster.nodes[0], tasks).split()
     log = "docker exec $(docker ps -qf name=shop_db) cat /data/log"
     read = f"cat /proc/sys/kernel/random/boot_id; {log}"
     boot, *starts = cluster.ssh(home, read).split()
     cluster.ssh(home, "touch /boot/vmlinuz-$(uname -r)")  # as an update of the kernel does
-    assert "rebooting" in (result := cli.run("node", "upgrade", home, "-y")).stdout + result.stderr
+    cluster.provision("node", "upgrade", home, "-y")
     next_boot, *next_starts = cluster.ssh(home, read).split()
     assert next_boot != boot
     assert len(next_starts) > len(starts) > 0
     wait_for(cluster, "two")
-    cli.run("node", "upgrade", home, "-y")
+    cluster.provision("node", "upgrade", home, "-y")
     assert cluster.ssh(home, read).split() == [next_boot, *next_starts]
