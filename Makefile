@@ -114,8 +114,9 @@ test-virtualbox: test-prerequisites ## Run the three commands with VirtualBox's 
 
 test-vm: test-prerequisites ## Run the tests on three VMs (Vagrant, libvirt, QEMU)
 	@scripts/vm-prerequisites
-	PROVISION_TEST_VMS=$(VMS) $(PYTHON) -m pytest $(VM_TESTS) -m vm -q -s </dev/null; status=$$?; scripts/vm-prerequisites --stop; exit $$status
-	[ "$(VM_TESTS)" != tests/vm ] || scripts/vm-files >tests/vm/proven
+	PROVISION_TEST_VMS=$(VMS) $(PYTHON) -m pytest $(VM_TESTS) -m vm -q -s --progress=reports/test-vm.json --again=$(AGAIN) \
+		</dev/null; status=$$?; scripts/vm-prerequisites --stop; exit $$status
+	[ "$(VM_TESTS) $(AGAIN)" != "tests/vm all" ] || scripts/vm-files >tests/vm/proven
 
 soak: test-prerequisites ## Run 25 random operations twice each on one cluster; SEED=N repeats a run
 	$(WITH_ENGINE) $(PYTHON) -m tests.soak $(if $(SEED),--seed $(SEED))
