@@ -73,6 +73,7 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
 
 
 def _show(result: Up, *, installed: bool) -> None:
+    from provision.cluster.survey import versions
     from provision.verify.checks.formation import forming_step
 
     cluster = result.cluster
@@ -88,7 +89,10 @@ def _show(result: Up, *, installed: bool) -> None:
         [(node.name, node.address, node.roles, change(node.name)) for node in cluster.nodes],
     )
     has_consul = cluster.has_consul
-    if not installed:
+    has_new_nodes = any(state in ("created", "adopted") for state in result.machines.values())
+    if not installed and not has_new_nodes and versions.is_recorded(cluster.store):
+        next_step = ("provision status", "show the state of the cluster")
+    elif not installed:
         next_step = (
             "provision up",
             "install Docker and Consul" if has_consul else "install Docker",

@@ -202,6 +202,11 @@ def mirrors(record: Record) -> dict[str, str]:
     return {name: url for name, url in urls.items() if url}
 
 
+def is_recorded(store: ClusterStore) -> bool:
+    """Return whether an installation has found Docker or Consul on the nodes."""
+    return _record_file(store).exists()
+
+
 def read(store: ClusterStore) -> Record:
     """Return the record; it is empty if the cluster has none. Raises DataError if it is damaged."""
     path = _record_file(store)

@@ -114,7 +114,7 @@ def test_a_question_stays_visible_and_a_refusal_changes_nothing(cluster, command
 
 
 def test_machine_rm_asks_about_a_node_outside_the_swarm(cluster):
-    cluster.run("up", "--nodes", "4", "--no-install")
+    assert "install Docker" in cluster.run("up", "--nodes", "4", "--no-install").stdout
     for keys, code in (("n\n", EXIT_ABORTED), ("y\n", 0)):
         with typed(cluster, f"machine rm {cluster.node(4)}") as terminal:
             terminal.answer(YES_OR_NO, keys)
