@@ -70,7 +70,7 @@ def test_up_resizes_nodes_without_restarting_them(cluster: CommandLine) -> None:
     assert limits(cluster) == {(1024, 1000)}
 
     output = cluster.run("up", *size).stdout
-    assert "provision status" in output and "install Docker" not in output
+    assert f"{cluster.cluster} status" in output and "install Docker" not in output
     assert limits(cluster) == {(1280, 1500)}
     assert cluster.on(1, "pidof dockerd") == process
     cluster.run("plan", "--exit-on-change", *size)
