@@ -26,7 +26,7 @@ from provision.data.snapshot import Snapshot
 from provision.data.steps.expiry import Expire
 from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
-from provision.errors import UsageError, did_you_mean
+from provision.errors import UsageError
 from provision.terminal import clean
 from provision.threads import ThreadPool
 
@@ -108,7 +108,7 @@ def _latest(
         )
     raise UsageError(
         f"{f'backup {named}' if named else repository} has no {request}",
-        hint=(None if wanted in names else did_you_mean(wanted, names))
+        hint=(None if wanted in names else move.similar_name(wanted, names))
         or f"run `provision cluster backups -r {repository} --backup {entries[0].id}` to see what "
         "is saved from each node, and what is not",
     )

@@ -15,10 +15,16 @@ from provision.data.steps.placing import Reserve, SetHomes, Start, Transfer
 from provision.errors import UsageError, did_you_mean
 
 
+def similar_name(name: str, known: Collection[str]) -> str | None:
+    """Return a hint for a name that is misspelled, or lacks its stack's name."""
+    whole = " or ".join(f"'{full}'" for full in sorted(known) if full.endswith(f"_{name}"))
+    return f"did you mean {whole}?" if whole else did_you_mean(name, known)
+
+
 def unknown_service(name: str, known: Collection[str]) -> UsageError:
     return UsageError(
         f"there is no service '{name}' with one replica and local data",
-        hint=did_you_mean(name, known) or "run `provision cluster home` to list them",
+        hint=similar_name(name, known) or "run `provision cluster home` to list them",
     )
 
 

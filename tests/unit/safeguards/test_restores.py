@@ -243,3 +243,9 @@ def test_the_restore_of_a_reader_leaves_the_data_of_its_writer_alone(shop):
     shop.run("node drain 3")
     shop.run("cluster home shop_db --move --node 2")
     shop.refuse(f"{RESTORE} --service shop_proxy", "has no data")
+
+
+@pytest.mark.parametrize("line", [f"{RESTORE} --service db", "cluster home db --empty --yes"])
+def test_a_name_without_its_stack_leads_to_the_whole_name(shop, line):
+    shop.run("cluster backup")
+    shop.refuse(line, "did you mean 'shop_db'?")
