@@ -94,7 +94,11 @@ class Part:
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A backup as the repository lists it."""
+    """A backup as the repository lists it.
+
+    Parameters:
+        time: when its first copy began, so it has all earlier writes. For 0.5.0, when it ended.
+    """
 
     id: str
     time: str
@@ -105,9 +109,10 @@ class Entry:
 
     @classmethod
     def of(cls, row: Mapping[str, Any]) -> Entry:
+        time = next(iter(tagged(row, "started")), row["time"])
         return cls(
             row["id"][:8],
-            datetime.fromisoformat(row["time"]).astimezone(UTC).isoformat(timespec="seconds"),
+            datetime.fromisoformat(time).astimezone(UTC).isoformat(timespec="seconds"),
             row["hostname"],
             "".join(tagged(row, "cluster")),
             tagged(row, "service"),

@@ -11,6 +11,7 @@ import zipfile
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import IO, Any
@@ -60,6 +61,7 @@ class BackupRun:
     missing: list[str] = field(default_factory=list)
     failed_dumps: list[str] = field(default_factory=list)
     identity: str = ""
+    started: datetime | None = None
 
     @property
     def cluster_tag(self) -> str:
@@ -70,7 +72,8 @@ class BackupRun:
         return [*self.missing, *self.failed_dumps]
 
     def store(self, name: str, tags: Sequence[str], source: Any) -> str:
-        tags = [*tags, self.cluster_tag, f"run={self.token}"]
+        self.started = self.started or datetime.now(UTC)
+        tags = [*tags, self.cluster_tag, f"run={self.token}", f"started={self.started.isoformat()}"]
         return self.repository.store(name, self.operation.cluster.name, tags, source)
 
     def add(self, part: Part, write: Callable[[IO[bytes]], object]) -> MachineError | None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import io
 import json
 import subprocess
+import threading
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -32,6 +34,20 @@ def back_up(lab, options=""):
     lab.write()
     output = lab.run(f"cluster backup {options}")
     return output.partition("saved backup ")[2][:8], set(lab.written["data"])
+
+
+def test_the_time_of_a_backup_is_not_after_the_copy_of_its_data(shop):
+    copied = []
+
+    def linger():
+        copied.append(datetime.now(UTC))
+        threading.Event().wait(1)  # The time is shown in whole seconds.
+
+    before = datetime.now(UTC).replace(microsecond=0)
+    with shop.at("ran tar", linger):
+        shop.run("cluster backup")
+    (row,) = json.loads(shop.run("cluster backups --json"))
+    assert before <= datetime.fromisoformat(row["time"]) <= copied[0]
 
 
 def test_a_backup_pauses_the_writers_of_its_data_and_restarts_nothing(shop):
