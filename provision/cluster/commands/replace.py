@@ -167,7 +167,7 @@ class Prepare(Action[Operation]):
         saved.write()
         if images := self.cargo.images:
             with _cancelable():
-                write = partial(export, cluster, node.name, images)
+                write = partial(export, cluster, node.name, images, progress=operation.progress)
                 replacement.store(saved, replacement.IMAGES, write)
 
 

@@ -128,7 +128,7 @@ def pack(
 ) -> None:
     """Write a consistent archive of volumes and paths, which may overlap. Raises MachineError."""
     command = _command("pack", list(sources))
-    node_ssh.stream(cluster, node, command, root=True, stdout=target, count=_counter(progress))
+    node_ssh.stream(cluster, node, command, root=True, stdout=target, count=counter(progress))
 
 
 def unpack_all(
@@ -146,7 +146,7 @@ def unpack_all(
         labels: those of the volumes, in case they are missing.
     """
     command = _command("unpack", dict(paths), {s: dict(labels.get(s, {})) for s in paths})
-    node_ssh.stream(cluster, node, command, root=True, stdin=archive, count=_counter(progress))
+    node_ssh.stream(cluster, node, command, root=True, stdin=archive, count=counter(progress))
 
 
 def unpack(
@@ -190,7 +190,7 @@ def pipe(write: Callable[[IO[bytes]], object], read: Callable[[IO[bytes]], objec
         writer.result()
 
 
-def _counter(progress: Progress | None) -> Callable[[int], None]:
+def counter(progress: Progress | None) -> Callable[[int], None]:
     """Return a function that adds up bytes, and reports their sum now and then."""
     total, reported = 0, time.monotonic()
 

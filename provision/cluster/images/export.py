@@ -4,17 +4,23 @@ from __future__ import annotations
 
 import io
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import IO, Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
-from provision.cluster.data.archives import pipe
+from provision.cluster.data.archives import counter, pipe
 from provision.cluster.images.oci import relay
 from provision.errors import MachineError
 
 
-def export(cluster: Cluster, node: str, images: Mapping[str, str], target: IO[bytes]) -> None:
+def export(
+    cluster: Cluster,
+    node: str,
+    images: Mapping[str, str],
+    target: IO[bytes],
+    progress: Callable[[str], None] | None = None,
+) -> None:
     """Write the archive of some images, given by name or ID, each with its content.
 
     Raises:
@@ -24,7 +30,7 @@ def export(cluster: Cluster, node: str, images: Mapping[str, str], target: IO[by
 
     def save(output: IO[bytes]) -> None:
         command = shlex.join(["docker", "save", "--", *images])
-        node_ssh.stream(cluster, node, command, root=True, stdout=output)
+        node_ssh.stream(cluster, node, command, root=True, stdout=output, count=counter(progress))
 
     def checked(source: Any) -> Iterator[bytes]:
         with io.BufferedReader(source) as archive:

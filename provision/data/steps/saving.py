@@ -198,7 +198,8 @@ class SaveImages(Action[BackupRun]):
         )
         # An archive cannot give an image its registry's digest, so a rebuild finds it by content.
         wanted = {i.id if "@" in name else name: i.content for name, i in own.items()}
-        return backup.add(part, partial(export, backup.operation.cluster, node, wanted))
+        cluster, progress = backup.operation.cluster, backup.operation.progress
+        return backup.add(part, partial(export, cluster, node, wanted, progress=progress))
 
 
 @dataclass(frozen=True)

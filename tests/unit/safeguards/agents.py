@@ -154,6 +154,8 @@ class Agents:
         if stdout:
             stdout.write(output)
             stdout.flush()
+            if count:
+                count(len(output))
         return output
 
     def _copy(self, machine, remote, content):

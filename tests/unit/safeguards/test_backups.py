@@ -13,6 +13,7 @@ import pytest
 
 from provision.access.homes import Homes
 from provision.cluster.act.steps import carry_out
+from provision.cluster.data import archives
 from provision.cluster.data.last_backup import LastBackup
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.survey.consent import Consent
@@ -48,6 +49,13 @@ def test_the_time_of_a_backup_is_not_after_the_copy_of_its_data(shop):
         shop.run("cluster backup")
     (row,) = json.loads(shop.run("cluster backups --json"))
     assert before <= datetime.fromisoformat(row["time"]) <= copied[0]
+
+
+def test_a_backup_reports_how_much_of_the_images_it_has_copied(lab, monkeypatch):
+    lab.push("web:1", "built here")
+    lab.deploy(web={"image": "web:1"})
+    monkeypatch.setattr(archives, "_PROGRESS_SECONDS", 0)
+    assert "MiB copied" in lab.run("cluster backup").partition("saving the images")[2]
 
 
 def test_a_backup_pauses_the_writers_of_its_data_and_restarts_nothing(shop):
