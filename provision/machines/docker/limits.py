@@ -18,6 +18,11 @@ if TYPE_CHECKING:
 _HEADROOM = 1.1
 """A node needs some memory beyond what it uses, or the kernel kills one of its processes."""
 
+_READ_CGROUP = (
+    "cd /sys/fs/cgroup && if [ -e memory.current ]; then cat memory.current memory.stat; "
+    "else cat memory/memory.usage_in_bytes memory/memory.stat; fi"
+)
+
 
 def used_memory(statistics: Mapping[str, Any]) -> int:
     """Return the MiB that a container uses, without the page cache, which the kernel can reclaim.
@@ -40,7 +45,26 @@ def require_room(container: Container, spec: MachineSpec) -> None:
         return
     with docker_errors(f"read the memory usage of {spec.name}", spec.name):
         statistics: Any = container.stats(stream=False, one_shot=True)
-    require_memory(spec, used_memory(statistics.get("memory_stats") or {}))
+        memory = statistics.get("memory_stats") or _read_cgroup(container)
+    if not memory.get("usage"):
+        raise UsageError(
+            f"a lower memory limit could kill processes of {spec.name}, because neither Docker nor "
+            "the node reports how much memory it uses",
+            hint=f"run `provision machine stop {spec.name}` first",
+        )
+    require_memory(spec, used_memory(memory))
+
+
+def _read_cgroup(container: Container) -> dict[str, Any]:
+    """Return ``memory_stats`` as the node sees them. On some kernels, the Engine has none."""
+    if container.status != "running":
+        return {}
+    result: Any = container.exec_run(["sh", "-c", _READ_CGROUP])
+    try:
+        usage, *lines = result.output.decode().splitlines()
+        return {"usage": int(usage), "stats": {k: int(v) for k, v in map(str.split, lines)}}
+    except ValueError:
+        return {}
 
 
 def require_memory(spec: MachineSpec, used: int) -> None:
