@@ -30,8 +30,9 @@ class Driver:
 
     def create(self, cluster, spec, progress):
         self.lab.happen(f"create {spec.name}")
-        if spec.name not in self.lab.machines:
-            self.lab.machines[spec.name] = Machine(self.lab, spec.name, spec.index)
+        with self.lab.lock:
+            if spec.name not in self.lab.machines:
+                self.lab.machines[spec.name] = Machine(self.lab, spec.name, spec.index)
         return self.endpoint(cluster, spec.name)
 
     def endpoint(self, cluster, name):
@@ -65,8 +66,9 @@ class Driver:
 
     def destroy(self, cluster, name):
         self.lab.happen(f"destroy {name}")
-        if self.name != "static" and name in self.lab.machines:
-            shutil.rmtree(self.lab.machines.pop(name).root)
+        with self.lab.lock:
+            if self.name != "static" and name in self.lab.machines:
+                shutil.rmtree(self.lab.machines.pop(name).root)
 
     def cleanup(self, cluster):
         self.lab.happen("remove the network")

@@ -97,12 +97,13 @@ class Machine:
         shutil.rmtree(self.path(volume).parent)
 
     def power(self, *, on):
-        self.is_on = self.answers = on
-        self.boots += on
-        self.containers = {i: c for i, c in self.containers.items() if not c.labels}
-        for container in self.containers.values():
-            container.is_running, container.stops = False, container.stops + 1
-        self.lab.sleep(0)
+        with self.lab.lock:  # Another thread could be placing a task on this machine.
+            self.is_on = self.answers = on
+            self.boots += on
+            self.containers = {i: c for i, c in self.containers.items() if not c.labels}
+            for container in self.containers.values():
+                container.is_running, container.stops = False, container.stops + 1
+            self.lab.sleep(0)
 
     @property
     def entry(self):
