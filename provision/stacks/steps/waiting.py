@@ -29,7 +29,12 @@ from provision.waiting import attempts
 PORT_TIMEOUT = 15.0
 """Seconds to wait for a program to listen on its port after its container has started."""
 
-FAILED_PULL = re.compile(r"No such image|failed to resolve reference|pull access denied")
+FAILED_PULL = re.compile(
+    r"No such image|failed to resolve reference|pull access denied|error from registry"
+    r'|(Get|Head) "\S+/v2/|(manifest|name) unknown|toomanyrequests|unexpected HTTP status'
+    r"|(^|: )(denied|unauthorized|unknown: )"
+)
+"""The errors of a task that has no image. Recent Engines pass on the registry's own answer."""
 
 
 @dataclass(frozen=True)
@@ -69,7 +74,7 @@ class AwaitHealth(Step):
 
     def _hint(self, nodes: Nodes, failure: ModuleFailed) -> str:
         service, text = failure.result.get("service"), failure.message
-        if FAILED_PULL.search(text):
+        if FAILED_PULL.search(text.partition("last log lines")[0]):
             images = (image_of(spec) for name, spec in self.specs.items() if name in text)
             hint = next(filter(None, (resolve(nodes, image).advice for image in images)), "")
             hint += "; or " * bool(hint)
