@@ -60,7 +60,8 @@ class Health:
         outdated: running and resting tasks of an earlier version.
         leaving: tasks that still run, although Swarm stops them.
         exited: tasks whose exit with 0 is a success only if nobody stopped them.
-        is_paused_by_success: Swarm has paused the update, because it takes any exit for a failure.
+        is_paused_by_success: Swarm has paused the update, because it takes any exit for a failure,
+            and also a start that it has cancelled itself.
         is_left_behind: nothing has failed, but Swarm no longer updates the outdated replicas.
     """
 
@@ -124,14 +125,17 @@ def assess(
     if not health.missing:  # Swarm has filled other slots instead.
         health.dead, health.stalled, health.failed = [], [], []
     health.outdated = [t for t in health.running + health.resting if not is_current(service, t)]
+    cancelled = [task for task in own if _was_cancelled(task) and is_current(service, task)]
     if is_paused(service):
         runs = [
-            [t for t in h if _state(t) in _EXITED and is_current(service, t)] for h in histories
+            [t for t in h if _state(t) in _EXITED and is_current(service, t) and t not in cancelled]
+            for h in histories
         ]
         results = [_is_success(spec, exited[0], stopped) for exited in runs if exited]
         # A swarm may keep no ended tasks.
-        health.is_paused_by_success = all(results) and bool(results or health.resting)
-    is_idle = health.is_paused_by_success or (health.resting and not update_state(service))
+        health.is_paused_by_success = all(results) and bool(results or health.resting or cancelled)
+    was_paused = health.resting or cancelled
+    is_idle = health.is_paused_by_success or (was_paused and not update_state(service))
     is_behind = any(_is_wanted(task) and not is_current(service, task) for task, *_ in histories)
     health.is_left_behind = bool(is_idle and is_behind and not health.failed)
     health.state = _overall(health, service, lacks_data)
@@ -280,6 +284,15 @@ def _was_skipped(task: Row) -> bool:
     """Return whether Swarm may have replaced a task before it ran, as a restarting leader does."""
     container = task["Status"].get("ContainerStatus") or {}
     return _state(task) == "shutdown" and not container.get("ExitCode")
+
+
+def _was_cancelled(task: Row) -> bool:
+    """Return whether a task failed only because Swarm changed it while its node prepared it.
+
+    Each update tells its new tasks to run. That interrupts a request to containerd, whose error the
+    Engine does not recognize as its own cancellation.
+    """
+    return _state(task) in _FAILED and task["Status"].get("Err", "").endswith("context canceled")
 
 
 def _is_success(spec: Row, task: Row, stopped: Stopped) -> bool:

@@ -157,6 +157,45 @@ def test_an_update_that_a_successful_run_has_paused_is_continued(fake, monkeypat
     assert sent == [service["Spec"]]
 
 
+def half_updated(state, *errors):
+    """Return two replicas, of which the first runs the new version after failed attempts."""
+    (service, _), (_, (first, old)) = recorded("server, updating"), recorded("server")
+    service["Spec"]["Mode"]["Replicated"]["Replicas"] = 2
+    service["UpdateStatus"]["State"] = state
+    statuses = [*({"State": "rejected", "Err": error} for error in errors), first["Status"]]
+    return service, [old] + [
+        first
+        | {"ID": f"t{number}", "CreatedAt": f"3{number}", "Spec": service["Spec"]["TaskTemplate"]}
+        | {"Status": status, "DesiredState": "shutdown" if "Err" in status else "running"}
+        for number, status in enumerate(statuses)
+    ]
+
+
+CANCELLED = "Canceled: context canceled"
+
+
+@pytest.mark.parametrize(
+    ("state", "errors", "is_continued"),
+    [
+        ("paused", [CANCELLED], True),
+        ("", [CANCELLED], True),  # Swarm has ignored the first request.
+        ("paused", ["no such file", CANCELLED], False),
+        ("paused", [CANCELLED, "no such file"], False),
+        ("rollback_paused", [CANCELLED], False),
+    ],
+)
+def test_an_update_that_only_a_cancelled_start_has_paused_is_continued(
+    fake, monkeypatch, state, errors, is_continued
+):
+    monkeypatch.setattr(convergence, "_REACTION_SECONDS", 0)
+    (service, tasks), sent = half_updated(state, *errors), []
+    path = f"/services/{service['ID']}/update"
+    fake.answers["POST", path] = (200, lambda body: sent.append(body) or {})
+    message = watch(fake, service, tasks)
+    assert sent == [service["Spec"]] * is_continued
+    assert ("2/2" if is_continued else f"its update is {state}") in message
+
+
 def test_the_log_and_errors_of_an_earlier_version_are_not_shown(fake: FakeEngine) -> None:
     service, tasks = recorded("periodic, failed")
     fake.answers["GET", f"/tasks/{tasks[0]['ID']}/logs"] = (200, b"\1\0\0\0\0\0\0\5oops\n")
