@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import subprocess
@@ -16,6 +17,7 @@ from tests.compat import ansible_venv
 from tests.integration.cluster.conftest import HEALTH_TIMEOUT, CommandLine
 from tests.integration.command_line import changes
 from tests.integration.conftest import image_with_docker
+from tests.software import SOFTWARE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1500)]
 
@@ -72,6 +74,7 @@ def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path
         cluster.run(*up, "--nodes", "2", "--image", image_with_docker())
         variables = cluster.state / "group_vars" / "all" / "monitoring.yml"
         variables.write_text(f"monitoring: true\nmonitoring_host: {cluster.node(1)}\n")
+        variables.with_name("software.yml").write_text(json.dumps(SOFTWARE))
         # Ansible's own SSH connection has to work with the inventory.
         run_ansible(cluster, "ansible", "all", *INSTALL_PYTHON_APT, strategy="linear")
         # Mitogen runs the same modules, but does not start Python again for each task.
