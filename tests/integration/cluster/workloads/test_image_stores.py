@@ -8,6 +8,7 @@ import shlex
 import shutil
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -245,6 +246,30 @@ def test_a_login_reaches_unchanged_services_and_rollbacks(lab, number, tmp_path,
         lab.run("deploy", "rollback", stack, login)
         assert lab.inside(f"{stack}_app", "cat /version") == "one"
         lab.run("deploy", "rm", stack, "--yes")
+
+
+def test_an_update_goes_on_after_a_cancelled_start(lab):
+    # Docker's own race cannot be provoked. A missing path gives an error with the same ending.
+    path, tasks = "/srv/context canceled", "sudo docker service ps --no-trunc race_app"
+    deploy = {
+        "replicas": 3,
+        "update_config": {"delay": "10s"},
+        "placement": {"constraints": ["node.role==manager"]},
+    }
+    app = {"volumes": [f"{path}:/files:ro"], "deploy": deploy}
+    lab.on(1, f"sudo mkdir '{path}'")
+    lab.deploy("race", app=app)
+    with ThreadPoolExecutor() as pool:
+        update = pool.submit(lab.deploy, "race", app=app | {"environment": ["VERSION=2"]})
+        lab.on(
+            1,
+            f"until {tasks} | grep -q Shutdown; do sleep .5; done; sudo rmdir '{path}'; "
+            f"until {tasks} | grep -q Rejected; do sleep .5; done; sudo mkdir '{path}'",
+        )
+        assert "context canceled" in update.result()
+    running = "sudo docker inspect -f {{.Config.Env}} $(sudo docker ps -q -f name=race_app)"
+    assert lab.on(1, running).count("VERSION=2") == 3
+    lab.run("deploy", "rm", "race", "--yes")
 
 
 def test_a_rename_repeats_no_job_and_first_contents_hide_no_data(lab):
