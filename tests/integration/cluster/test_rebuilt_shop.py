@@ -63,7 +63,7 @@ def test_a_rebuilt_shop_deploys_rolls_back_and_backs_up(store, tmp_path_factory,
     monkeypatch.setenv("RESTIC_REPOSITORY", str(folder / "backups"))
     monkeypatch.setenv("RESTIC_CACHE_DIR", str(folder / "cache"))
     monkeypatch.setenv("RESTIC_PASSWORD", "only for this scenario")
-    options = {"features": {"containerd-snapshotter": True}} if store == "containerd" else {}
+    options = {"features": {"containerd-snapshotter": store == "containerd"}}
     settings = ("-e", json.dumps({"docker_daemon_options": options}))
     addresses = partial(database.addresses, shop.state.parents[1], shop.cluster)
 

@@ -31,8 +31,9 @@ def test_edits_on_three_nodes_lose_no_row_and_add_no_writer(tmp_path, store):
     is_containerd = store == "containerd"
     release = ("--release", "trixie") * is_containerd
     with created_cluster(tmp_path, "--nodes", "3", "--no-consul", *release) as lab:
-        for node in (1, 2, 3) if is_containerd else ():
-            edit = shlex.quote('1s/^{/{"features": {"containerd-snapshotter": true},/')
+        is_on = str(is_containerd).lower()
+        for node in (1, 2, 3):
+            edit = shlex.quote(f'1s/^{{/{{"features": {{"containerd-snapshotter": {is_on}}},/')
             lab.on(node, f"sudo sed -i {edit} /etc/docker/daemon.json")
             lab.on(node, "sudo systemctl restart docker")
         eventually(lambda: lab.on(1, "sudo docker node ls", check=False).count("Ready") == 3)
