@@ -14,18 +14,22 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks.lab import NetworkLab, network_lab
 from tests.integration.cluster.networks.test_addresses import Site, is_open, listeners
+from tests.software import DOCKER_REPOSITORY
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.node, pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
 
 # The servers cannot download anything once they have lost their IPv4 addresses.
-_NEWER_DOCKER_AND_MONITORING = """
+_MONITORING = """
 set -e
 export DEBIAN_FRONTEND=noninteractive
 install='apt-get install --yes --no-install-recommends -o Dpkg::Options::=--force-confold'
 apt-get update
 $install prometheus prometheus-node-exporter openssl
-systemctl stop prometheus prometheus-node-exporter docker.socket docker
+systemctl stop prometheus prometheus-node-exporter
+"""
+_NEWER_DOCKER = """
+systemctl stop docker.socket docker
 sed -i s/bookworm/trixie/g $(grep -rl bookworm /etc/apt/sources.list*)
 apt-get update
 $install docker.io docker-cli containerd runc
@@ -84,7 +88,8 @@ def test_a_public_address_behind_nat_is_advertised_but_not_bound(
 
 
 def test_servers_with_ipv6_only_form_a_cluster(lab: NetworkLab, cluster: CommandLine) -> None:
-    lab.on_each(lambda server: server.run(_NEWER_DOCKER_AND_MONITORING, timeout=900))
+    script = _MONITORING if DOCKER_REPOSITORY else _MONITORING + _NEWER_DOCKER
+    lab.on_each(lambda server: server.run(script, timeout=900))
     destinations = lab.ipv6_only()
     form(cluster, *destinations, "-e", "cluster_restrict_ports=true", sources=())
     assert swarm_addresses(lab) == [text.partition("@")[2].strip("[]") for text in destinations]
