@@ -38,6 +38,9 @@ MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
 class Outside(BaseHTTPRequestHandler):
     """A public registry with one image. It also records the calls of services."""
 
+    # containerd tries TLS first, and falls back only if the refusal has a status line.
+    default_request_version = "HTTP/1.0"
+
     def do_GET(self):
         if not self.path.startswith("/v2/"):
             self.server.calls.add(self.path)
