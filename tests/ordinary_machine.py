@@ -40,10 +40,11 @@ USER = "user"
 KEEP = "keep"  # this file marks the folder of a VM that keeps running
 
 # An emulated machine is slow. Its kernel must tolerate late timers, and systemd has to wait longer
-# for services.
+# for services. QEMU translates a program again whenever it is loaded at another address.
 KERNEL_ARGUMENTS = "root=/dev/vda rw console=ttyS0 net.ifnames=0"
 EMULATED_ARGUMENTS = (
-    "no_timer_check tsc=reliable no5lvl mitigations=off systemd.default_timeout_start_sec=900"
+    "no_timer_check tsc=reliable no5lvl mitigations=off norandmaps "
+    "systemd.default_timeout_start_sec=900"
 )
 
 SETUP = f"""
@@ -283,7 +284,8 @@ def boot(folder: Path, memory: int) -> Iterator[Guest]:
     click.echo(f"booting with {'KVM' if kvm else 'emulation (expect an hour)'}, {memory} MiB")
     command = [
         "qemu-system-x86_64",
-        *("-accel", "kvm" if kvm else "tcg,thread=multi", "-cpu", "max", "-smp", "2"),
+        *("-accel", "kvm" if kvm else "tcg,thread=multi", "-smp", "2"),
+        *("-cpu", "max" if kvm else "qemu64"),  # newer instructions are slower to emulate
         *("-m", str(memory), "-display", "none", "-serial", f"file:{folder / 'console.log'}"),
         *("-kernel", str(folder / "vmlinuz"), "-initrd", str(folder / "initrd.img")),
         *("-append", f"{KERNEL_ARGUMENTS} {'' if kvm else EMULATED_ARGUMENTS}"),

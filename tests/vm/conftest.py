@@ -33,6 +33,12 @@ NODES = int(os.environ.get("PROVISION_TEST_VMS", "3"))
 # machine takes ten times as long as this host to unpack them.
 INCLUDE = ("docker.io", "adduser", "pipexec")
 IMAGE = "provision/probe:1"
+# QEMU translates a program again whenever it is loaded at another address. Only the tests' machines
+# give up random addresses, because they protect a user's services.
+FIX_ADDRESSES = """
+sysctl -q kernel.randomize_va_space=0
+find /boot -name grub.cfg -exec sed -i 's/emulated="/&norandmaps /' {} +
+"""
 
 
 @dataclass(frozen=True)
@@ -132,6 +138,9 @@ def machines(box: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cl
     try:
         if not cluster.directory.exists():
             kill_after_output("Creating domain", cluster, *up, "-v")
+            cluster.provision(*up, "--no-install")
+            for node in cluster.nodes:
+                cluster.ssh(node, FIX_ADDRESSES)
         cluster.provision(*up)
         yield cluster
     finally:

@@ -71,7 +71,7 @@ python3 -m compileall -q /usr/lib/python3 /usr/lib/python3.11 > /dev/null || tru
 mkdir -p /boot/grub
 cat > /boot/grub/grub.cfg <<END
 linux /vmlinuz root=PARTUUID={ROOT} ro console=tty0 console=ttyS0,115200 \
-no_timer_check tsc=reliable no5lvl mitigations=off systemd.default_timeout_start_sec=900
+no_timer_check tsc=reliable no5lvl mitigations=off norandmaps systemd.default_timeout_start_sec=900
 initrd /initrd.img
 boot
 END
