@@ -17,13 +17,15 @@ from tests.software import PATIENT_GOSSIP
 
 pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 
+# Members have 16 gossip intervals to report their keys, and these guests have only one CPU.
+GOSSIP = PATIENT_GOSSIP.removesuffix("}") + 'gossip_interval = "1s"\n}'
 
 # Three emulated managers on two cores miss Raft's heartbeats, and a login can take a minute.
 SETTINGS = {
     "name": "swarm",
     "managers": 1,
-    "driver_options": {"login-timeout": "120"},
-    "consul": {"extra_config": PATIENT_GOSSIP},
+    "driver_options": {"boot-timeout": "1800", "login-timeout": "120"},
+    "consul": {"extra_config": GOSSIP},
 }
 
 
