@@ -11,7 +11,6 @@ import os
 import re
 import stat
 import subprocess
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -52,8 +51,6 @@ def facts() -> Iterator[str]:
         yield from (f"{kind} {line}" for line in output.splitlines())
     # The time of the boot moves whenever the clock is set.
     yield "clock " + re.findall(r"btime \d+", Path("/proc/stat").read_text())[0]
-    hardware_clock = int(Path("/sys/class/rtc/rtc0/since_epoch").read_text())
-    yield f"clock hardware is {round((hardware_clock - time.time()) / 3600)} hours ahead"
 
 
 if __name__ == "__main__":

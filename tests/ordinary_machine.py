@@ -24,6 +24,7 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import click
@@ -46,6 +47,10 @@ EMULATED_ARGUMENTS = (
     "no_timer_check tsc=reliable no5lvl mitigations=off norandmaps "
     "systemd.default_timeout_start_sec=900"
 )
+# Emulated nodes miss deadlines that Docker has built in, such as five seconds for a certificate.
+# A kernel that assumes a CPU of 10 GHz has a clock that runs about four times slower.
+SLOW_CLOCK = "tsc_early_khz=10000000"
+HEAD_START = timedelta(hours=3)  # apt and TLS refuse anything that is newer than the clock
 
 SETUP = f"""
 set -eu
@@ -193,6 +198,11 @@ class Guest:
         output = subprocess.check_output(self.command(f"cat {name}"), input="", text=True)
         return set(output.splitlines())
 
+    def hardware_clock(self) -> int:
+        """Return by how many hours the VM's hardware clock is ahead of the real time."""
+        (seconds,) = self.lines("/sys/class/rtc/rtc0/since_epoch")
+        return round((int(seconds) - time.time()) / 3600)
+
 
 def undocumented_changes(before: set[str], after: set[str]) -> list[str]:
     """Return the differences between two states that docs/reference/drivers.md omits."""
@@ -217,6 +227,7 @@ def problems_of(guest: Guest, command: str) -> Iterator[str]:
         guest.write("host_state.py", Path(__file__).with_name("host_state.py").read_text())
         guest.write("prepare.sh", PREPARE_HOST)
         guest.write("hardening.yml", HARDENING)
+        hardware_clock = guest.hardware_clock()
         preparation = f"make prerequisites && sh ~/prepare.sh && {PRINT_STATE} >~/before"
         guest.run(f"cd provision && {preparation} && {command}", terminal=True)
         for script in USE_AND_REMOVE_CLUSTER:
@@ -226,6 +237,8 @@ def problems_of(guest: Guest, command: str) -> Iterator[str]:
                 yield error.message
         guest.run(f"{PRINT_STATE} >after")
         changes = undocumented_changes(guest.lines("before"), guest.lines("after"))
+        if hours := guest.hardware_clock() - hardware_clock:
+            changes.append(f"its hardware clock has moved by {hours} hours")
         yield from (f"the host has changed: {change}" for change in changes)
     else:
         guest.run(f"cd provision && {command}", terminal=True)
@@ -282,13 +295,15 @@ def boot(folder: Path, memory: int) -> Iterator[Guest]:
         port = probe.getsockname()[1]
     kvm = kvm_works()
     click.echo(f"booting with {'KVM' if kvm else 'emulation (expect an hour)'}, {memory} MiB")
+    arguments = [KERNEL_ARGUMENTS, *([] if kvm else [EMULATED_ARGUMENTS, SLOW_CLOCK])]
     command = [
         "qemu-system-x86_64",
         *("-accel", "kvm" if kvm else "tcg,thread=multi", "-smp", "2"),
         *("-cpu", "max" if kvm else "qemu64"),  # newer instructions are slower to emulate
         *("-m", str(memory), "-display", "none", "-serial", f"file:{folder / 'console.log'}"),
         *("-kernel", str(folder / "vmlinuz"), "-initrd", str(folder / "initrd.img")),
-        *("-append", f"{KERNEL_ARGUMENTS} {'' if kvm else EMULATED_ARGUMENTS}"),
+        *("-append", " ".join(arguments)),
+        *([] if kvm else ["-rtc", f"base={datetime.now(UTC) + HEAD_START:%Y-%m-%dT%H:%M:%S}"]),
         *("-drive", f"file={folder / 'disk.img'},format=raw,if=virtio,cache=unsafe,discard=unmap"),
         *("-netdev", f"user,id=net,hostfwd=tcp:127.0.0.1:{port}-:22"),
         *("-device", "virtio-net-pci,netdev=net"),
