@@ -198,7 +198,7 @@ class Guest:
         output = subprocess.check_output(self.command(f"cat {name}"), input="", text=True)
         return set(output.splitlines())
 
-    def hardware_clock(self) -> int:
+    def hardware_clock_offset(self) -> int:
         """Return by how many hours the VM's hardware clock is ahead of the real time."""
         (seconds,) = self.lines("/sys/class/rtc/rtc0/since_epoch")
         return round((int(seconds) - time.time()) / 3600)
@@ -227,7 +227,7 @@ def problems_of(guest: Guest, command: str) -> Iterator[str]:
         guest.write("host_state.py", Path(__file__).with_name("host_state.py").read_text())
         guest.write("prepare.sh", PREPARE_HOST)
         guest.write("hardening.yml", HARDENING)
-        hardware_clock = guest.hardware_clock()
+        offset_before = guest.hardware_clock_offset()
         preparation = f"make prerequisites && sh ~/prepare.sh && {PRINT_STATE} >~/before"
         guest.run(f"cd provision && {preparation} && {command}", terminal=True)
         for script in USE_AND_REMOVE_CLUSTER:
@@ -237,7 +237,7 @@ def problems_of(guest: Guest, command: str) -> Iterator[str]:
                 yield error.message
         guest.run(f"{PRINT_STATE} >after")
         changes = undocumented_changes(guest.lines("before"), guest.lines("after"))
-        if hours := guest.hardware_clock() - hardware_clock:
+        if hours := guest.hardware_clock_offset() - offset_before:
             changes.append(f"its hardware clock has moved by {hours} hours")
         yield from (f"the host has changed: {change}" for change in changes)
     else:
@@ -294,7 +294,7 @@ def boot(folder: Path, memory: int) -> Iterator[Guest]:
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
     kvm = kvm_works()
-    click.echo(f"booting with {'KVM' if kvm else 'emulation (expect an hour)'}, {memory} MiB")
+    click.echo(f"booting with {'KVM' if kvm else 'emulation (up to two hours)'}, {memory} MiB")
     arguments = [KERNEL_ARGUMENTS, *([] if kvm else [EMULATED_ARGUMENTS, SLOW_CLOCK])]
     command = [
         "qemu-system-x86_64",
