@@ -10,10 +10,12 @@ from typing import Any, Callable, Dict, List, Optional, Tuple
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed
 
+# A node in these states may have the last copy of its swarm, which a forced leave would erase.
 HINTS_BY_STATE = {
     "pending": "check that the managers' port 2377/tcp is reachable from it and that the clocks "
-    "agree; to give up, use state=absent with force=true and join again",
-    "error": "read `journalctl -u docker` on it; to start over, use state=absent with force=true",
+    "agree, then try again",
+    "error": "read `journalctl -u docker` on it; in a cluster of provision, `provision bootstrap "
+    "swarm` lets it join again while the other managers work",
     "locked": "unlock it with `docker swarm unlock` and the key of `docker swarm unlock-key` "
     "from another manager, or with `provision swarm unlock` if provision stores the key",
 }

@@ -253,7 +253,7 @@ def _require_same_swarm(member: Membership, expected_id: Any) -> None:
         return
     raise ModuleFailed(
         f"node {member.name} is in swarm {member.cluster_id}, not in {expected_id}; "
-        "it was not changed. To move it, use state=absent with force=true, then join",
+        "it was not changed. To move it, use state=absent, which stops its tasks, then join",
         cluster_id=member.cluster_id,
     )
 

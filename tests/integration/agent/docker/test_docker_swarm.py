@@ -132,6 +132,7 @@ def test_join_refuses_a_node_of_another_swarm(separate_nodes, call):
     assert refused["failed"]
     assert first_swarm["cluster_id"] in refused["msg"]
     assert second_swarm["cluster_id"] in refused["msg"]
+    assert "force" not in refused["msg"]
     assert swarm_state(call, second)["Cluster"]["ID"] == second_swarm["cluster_id"]
 
 

@@ -97,6 +97,7 @@ def test_the_error_for_a_broken_node_has_a_hint(state, advice, tmp_path):
     assert state in message
     assert "because" in message
     assert advice in message
+    assert "force" not in message
 
 
 def swarm_args(**args):
