@@ -47,7 +47,8 @@ def kept(snapshot: Snapshot, node: str, sources: Collection[str], fate: str) -> 
 
 
 def switch(snapshot: Snapshot, node: str, sources: Sequence[str], *, empty: bool = False) -> Switch:
-    return Switch(node, sources, empty, expected=kept(snapshot, node, sources, "renamed"))
+    expected = kept(snapshot, node, sources, "its present files are renamed")
+    return Switch(node, sources, empty, expected=expected)
 
 
 @dataclass(frozen=True)

@@ -58,6 +58,17 @@ def test_the_next_command_starts_writers_and_readers_after_an_interruption(lab, 
     assert not any(task.reads_replaced_files for task in lab.running())
 
 
+def test_a_repeated_restore_keeps_the_original_files_in_the_older_folder(shop):
+    shop.run("cluster backup")
+    shop.write()
+    original = shop[2].rows("data")
+    for _ in range(2):
+        assert "its present files are renamed" in shop.run(f"{RESTORE} --volume data")
+    older, newer = sorted(shop[2].path("data").parent.glob("*.provision-before-*"))
+    assert original <= {file.name for file in older.iterdir()}
+    assert not original <= {file.name for file in newer.iterdir()}
+
+
 def start_reader(machine):
     reader = machine.start("plain", "unrelated")
     reader.mounts[0] |= {"Source": "data", "ReadOnly": True}
