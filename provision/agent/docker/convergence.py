@@ -249,7 +249,7 @@ class Watch:
                 advice = _ROLLBACK_ADVICE if was_rolled_back and is_periodic(spec) else ""
                 raise ModuleFailed(
                     f"service {name}: its update is {state}: {message}"
-                    + _reasons(self._engine, [service])
+                    + _why_update_stopped(self._engine, service)
                     + advice
                     + last_lines(self._engine, service),
                     service=name,
@@ -301,6 +301,19 @@ def _latest_error(service: Mapping[str, Any], failures: List[Dict[str, Any]]) ->
 
 def _has_failed(task: Mapping[str, Any]) -> bool:
     return task["Status"].get("State") in ("failed", "rejected")
+
+
+def _why_update_stopped(engine: Engine, service: Dict[str, Any]) -> str:
+    """Blame a task that has ended, because one that waits for a node stops no update."""
+    tasks = attempts_of(engine, service)
+    exited = [task for task in tasks if task["Status"]["State"] == "complete"]
+    if not exited or any(map(_has_failed, tasks)):
+        return _reasons(engine, [service])
+    # Docker records no error for a task that never gets healthy, and exits with 0 when stopped.
+    check = exited[-1]["Spec"]["ContainerSpec"].get("Healthcheck") or {}
+    has_check = (check.get("Test") or ["NONE"]) != ["NONE"]
+    cause = ", possibly because its health check failed" if has_check else ""
+    return f"; a task of {service['Spec']['Name']} exited with status 0{cause}"
 
 
 def _reasons(engine: Engine, services: List[Dict[str, Any]]) -> str:

@@ -106,7 +106,7 @@ def test_routes_that_traefik_cannot_load_are_rolled_back(shell):
     shell(f"""sed s/loadBalancer/balancer/ routes.yml > wrong.yml
         export TRAEFIK_ROUTES=wrong.yml TRAEFIK_CERTIFICATE=cert.pem TRAEFIK_KEY=key.pem
         if provision deploy example traefik >error 2>&1; then exit 1; fi
-        cat error; grep balancer error
+        cat error; grep balancer error; grep -E 'health check|unhealthy' error
         if grep -E 'traefik: [01]/3|port already in use' error; then exit 1; fi
         for address in 192.0.2.11 192.0.2.12 192.0.2.13; do
             curl -fsS --retry 6 --retry-all-errors --cacert cert.pem --connect-to ::$address: \\

@@ -210,3 +210,20 @@ def test_only_a_task_that_still_waits_for_a_node_is_blamed(fake, desired):
     task = task_row("pending", DesiredState=desired) | {"Status": status}
     message = watch(fake, {"ID": "s1", "Spec": SERVICE}, [task])
     assert ("port already in use" in message) == (desired == "running")
+
+
+@pytest.mark.parametrize("state", ["rollback_completed", "rollback_paused", "paused"])
+@pytest.mark.parametrize("check", ["CMD", "NONE"])
+def test_a_stopped_update_blames_the_task_that_exited_and_not_its_successor(fake, state, check):
+    new = {"ContainerSpec": {"Image": "web:2", "Healthcheck": {"Test": [check]}}}
+    spec = SERVICE | {"EndpointSpec": {"Ports": [{"PublishedPort": 80}]}}
+    spec |= {"TaskTemplate": new} if state == "paused" else {}
+    status = {"State": "pending", "Err": "host-mode port already in use"}
+    tasks = [
+        task_row("complete", DesiredState="shutdown") | {"Spec": new},
+        task_row("", ID="t2", CreatedAt="3") | {"Spec": spec["TaskTemplate"], "Status": status},
+    ]
+    message = watch(fake, {"ID": "s1", "Spec": spec, "UpdateStatus": {"State": state}}, tasks)
+    assert "port already in use" not in message
+    assert "exited with status 0" in message
+    assert ("health check" in message) == (check == "CMD")
