@@ -66,12 +66,14 @@ def is_removed(network: Mapping[str, Any]) -> bool:
 
     The network stays listed until the last container has left it. Until then, no service can use
     it, and no other network can have its name. ``Containers`` is None in the swarm's own record,
-    but a mapping, possibly empty, in a node's record (observed with Engine 20.10).
+    but a mapping, possibly empty, in a node's record. Engine 29 lists no ``Containers``, which
+    leaves the ``Peers`` that only a node's record of an overlay network has.
 
     Parameters:
         network: an entry of /networks, not of /networks/ID.
     """
-    return network["Scope"] == "swarm" and network.get("Containers") is not None
+    is_from_node = network.get("Containers") is not None or bool(network.get("Peers"))
+    return network["Scope"] == "swarm" and is_from_node
 
 
 def body(args: Mapping[str, Any]) -> Dict[str, Any]:

@@ -83,21 +83,26 @@
       throttle: 1
       when: swarm_status.node | length > 0
 
-    # A manager lists a removed network until its last container has left it. Only such an entry has Containers.
     - name: Wait until removed networks are gone
       community.docker.docker_host_info:
         networks: true
         networks_filters: {scope: swarm}
         verbose_output: true
       register: swarm_listed
-      until: >-
-        swarm_listed.networks | default([]) | selectattr('Name', 'in', swarm_networks | map(attribute='name') | list)
-        | map(attribute='Containers', default=false) | select('mapping') | list | length == 0
-      retries: 20
+      until: swarm_removed_networks | length == 0
+      retries: "{{ swarm_wait | int }}"
       delay: 1
       ignore_errors: true
       run_once: true
       delegate_to: "{{ swarm_manager }}"
+
+    - name: Check that removed networks are gone
+      ansible.builtin.fail:
+        msg: >-
+          The removed network {{ swarm_removed_networks | first }} cannot be created again, because {{ swarm_manager }} still has it.
+          Run the same command after its containers have stopped. If it has none, restart Docker on {{ swarm_manager }} first.
+      when: swarm_removed_networks | length > 0
+      run_once: true
 
     - name: List the swarm's networks
       community.docker.docker_host_info:

@@ -46,3 +46,12 @@ swarm_own_address: >-
      | default(ansible_host | default((ansible_facts['default_ipv4'] | default({})).address)) }}
 
 swarm_member_names: "{{ swarm_members.nodes | map(attribute='Description.Hostname', default='') | select | list }}"
+
+# A manager lists a removed network until its last container has left it. Only such an entry has Peers, or Containers,
+# which Docker 29 omits. It is harmless if the swarm already has another network of that name.
+swarm_leftover_networks: >-
+  {{ swarm_listed.networks | default([]) | selectattr('Peers', 'defined') | selectattr('Peers') | list
+     + swarm_listed.networks | default([]) | selectattr('Containers', 'defined') | selectattr('Containers', 'mapping') | list }}
+swarm_removed_networks: >-
+  {{ swarm_leftover_networks | map(attribute='Name') | list | intersect(swarm_networks | map(attribute='name') | list)
+     | difference(swarm_listed.networks | default([]) | reject('in', swarm_leftover_networks) | map(attribute='Name') | list) }}

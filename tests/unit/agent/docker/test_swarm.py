@@ -211,6 +211,20 @@ def test_a_manager_can_demote_itself(fake):
     assert docker_node._wait_for_role(Engine(fake.host), "/nodes/n", "worker", deadline) is None
 
 
+@pytest.mark.parametrize(
+    ("fields", "is_removed"),
+    [
+        ({"Containers": None}, False),
+        ({"Containers": {}}, True),
+        ({}, False),
+        ({"Peers": [{"Name": "one", "IP": "192.0.2.1"}]}, True),
+        ({"Scope": "local", "Containers": {}}, False),
+    ],
+)
+def test_a_removed_network_is_recognized_in_the_lists_of_old_and_new_engines(fields, is_removed):
+    assert networks.is_removed({"Scope": "swarm"} | fields) is is_removed
+
+
 def network_args(**args):
     return docker_network.SPEC.validate({"name": "n", **args}, on_node=True)
 
