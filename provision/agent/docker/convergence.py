@@ -304,12 +304,12 @@ def _has_failed(task: Mapping[str, Any]) -> bool:
 
 
 def _why_update_stopped(engine: Engine, service: Dict[str, Any]) -> str:
-    """Blame a task that has ended, because one that waits for a node stops no update."""
+    """Return why an update stopped. Only a task that has ended can cause that."""
     tasks = attempts_of(engine, service)
     exited = [task for task in tasks if task["Status"]["State"] == "complete"]
     if not exited or any(map(_has_failed, tasks)):
         return _reasons(engine, [service])
-    # Docker records no error for a task that never gets healthy, and exits with 0 when stopped.
+    # Docker records no error for a task that never gets healthy and exits with 0 when stopped.
     check = exited[-1]["Spec"]["ContainerSpec"].get("Healthcheck") or {}
     has_check = (check.get("Test") or ["NONE"]) != ["NONE"]
     cause = ", possibly because its health check failed" if has_check else ""
