@@ -42,3 +42,33 @@ def test_the_address_pool_avoids_the_addresses_and_routes_of_nodes(
     run = Project(tmp_path).tasks(yaml.safe_dump([choose_pool]), "a", extra_vars=variables)
     (result,) = run.results("a")
     assert result["ansible_facts"] == {"swarm_address_pool": pool}
+
+
+PEERS = {"Peers": [{"Name": "one", "IP": "192.0.2.1"}]}
+
+
+@pytest.mark.parametrize(
+    ("entries", "removed"),
+    [
+        pytest.param([{"Containers": None}], [], id="live"),
+        pytest.param([{}], [], id="live on Docker 29"),
+        pytest.param([{"Containers": {}} | PEERS], ["services"], id="removed"),
+        pytest.param([{"Containers": {}}], ["services"], id="removed without peers"),
+        pytest.param([PEERS], ["services"], id="removed on Docker 29"),
+        pytest.param([PEERS, {}], [], id="removed and created again"),
+        pytest.param([PEERS | {"Name": "other"}], [], id="not declared"),
+    ],
+)
+def test_only_a_removed_network_that_must_be_created_is_waited_for(tmp_path, entries, removed):
+    file = resource("playbooks", "roles", "swarm", "vars", "main.yml")
+    task = {
+        "set_fact": {"removed": "{{ swarm_removed_networks }}"},
+        "vars": yaml.safe_load(file.read_text()),
+    }
+    variables = {
+        "swarm_networks": [{"name": "services"}],
+        "swarm_listed": {"networks": [{"Name": "services"} | entry for entry in entries]},
+    }
+    run = Project(tmp_path).tasks(yaml.safe_dump([task]), "a", extra_vars=variables)
+    (result,) = run.results("a")
+    assert result["ansible_facts"] == {"removed": removed}
