@@ -18,6 +18,7 @@ from provision.cli.context import Settings, common_options, settings
 from provision.cli.deprecated import HIDDEN_COMMANDS, with_old_spellings
 from provision.cli.docker_group import join_docker_group
 from provision.cli.groups import LazyGroup, Table
+from provision.cli.interrupts import deliver_reliably
 from provision.cluster.inventories import passwords
 from provision.errors import EXIT_ABORTED, ProvisionError, did_you_mean
 from provision.terminal import clean
@@ -138,6 +139,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     """Run the command line of this process, and exit with the codes in provision/errors.py."""
     if arguments is None:
         join_docker_group()
+        deliver_reliably()
     # Garbage collection takes 5 % of the time of a short run, and another 12 % when Python exits,
     # but frees little, because imports and playbooks stay in memory.
     gc.set_threshold(500_000, 20, 20)
