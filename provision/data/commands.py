@@ -16,6 +16,7 @@ from provision.cluster.placement import pins, returning
 from provision.cluster.survey.changes import Effect
 from provision.data import contents, observe
 from provision.data.contents import Backup, Item, Result
+from provision.data.image_lookup import with_images, with_registries
 from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.planning import move
 from provision.data.planning.backup import inventory, plan_backup
@@ -44,12 +45,12 @@ def back_up(
             hint="use another --repository",
         )
     with ThreadPool(1) as pool:  # restic needs a while to derive its key.
-        observed = pool.submit(lambda: observe.with_images(operation, observe.observe(operation)))
+        observed = pool.submit(lambda: with_images(operation, observe.observe(operation)))
         is_new = needs_creation(repository, operation.cluster.store, init=init)
     snapshot = observed.result()
     read_only = {i.name for i in account(snapshot) if i.reason == READ_ONLY}
     snapshot = observe.with_copies(operation, snapshot, read_only, measure=True)
-    snapshot = observe.with_registries(operation, snapshot)
+    snapshot = with_registries(operation, snapshot)
     items = inventory(snapshot)
     steps = [
         *([CreateRepository(str(repository))] if is_new else []),
@@ -137,7 +138,7 @@ def _planned(
     operation: Operation, snapshot: Snapshot, planner: Callable[[Snapshot], Plan], *overall: Effect
 ) -> list[Step]:
     """Plan twice, because only the files that get out of use are worth measuring."""
-    snapshot = observe.with_images(operation, snapshot)
+    snapshot = with_images(operation, snapshot)
     effects = (effect for step in planner(snapshot).steps for effect in step.effects())
     sources = {e.name for e in effects if e.verb == "keep" and e.kind in ("volume", "folder")}
     plan = planner(observe.with_copies(operation, snapshot, sources, measure=True))

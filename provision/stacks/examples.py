@@ -30,7 +30,7 @@ from provision.stacks.example_images import (
     add_traefik_files,
     add_web_files,
 )
-from provision.stacks.observe import REGISTRY_TIMEOUT
+from provision.stacks.image_lookup import REGISTRY_TIMEOUT
 from provision.stacks.planning.images import written_name
 from provision.stacks.request import DeployOptions
 from provision.stacks.specs import Row

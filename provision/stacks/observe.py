@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import posixpath
-import re
 import tarfile
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from dataclasses import replace
 from http.client import HTTPException
@@ -15,19 +14,26 @@ from provision.access import homes
 from provision.access.view import NoAnswer, Node
 from provision.agent import data
 from provision.agent.data import STACK_FOLDERS
-from provision.agent.docker.images import content_of, find_image, read_progress
+from provision.agent.docker.images import find_image
 from provision.agent.docker.networks import swarm_networks
-from provision.agent.docker.registries import DOCKER_HUB, full_name, registry_of, split_name
+from provision.agent.docker.registries import full_name
 from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
 from provision.agent.engine_api import Engine, EngineError
 from provision.agent.survey.stored import SERVICE_LABEL, may_hold_data
 from provision.agent.task import ModuleFailed
 from provision.cluster.images.names import version_name
-from provision.cluster.images.source import registry_digest
 from provision.cluster.survey.network_check import overlay_mtu
 from provision.cluster.survey.preflight import lacking_features
 from provision.compose.conflicts import SwarmObjects
 from provision.errors import ProvisionError
+from provision.stacks.image_lookup import (
+    digest_in,
+    engine_with,
+    find_or_pull,
+    images_on_nodes,
+    read_image,
+    resolve,
+)
 from provision.stacks.nodes import Nodes
 from provision.stacks.request import Request
 from provision.stacks.snapshot import (
@@ -35,20 +41,13 @@ from provision.stacks.snapshot import (
     AskImage,
     AskRegistry,
     Container,
-    Image,
     Mount,
     Question,
-    Resolved,
     Snapshot,
 )
 from provision.stacks.specs import Row, binds, image_of, mounts, repository, stack_folder
 from provision.threads import ThreadPool
 from provision.verify.checks import services
-
-REGISTRY_TIMEOUT = 20.0
-DENIED = re.compile(
-    r"unauthorized|denied|authenticat|authorization|auth credentials", re.IGNORECASE
-)
 
 
 def observe_swarm(nodes: Nodes) -> Snapshot:
@@ -68,19 +67,19 @@ def observe(nodes: Nodes, swarm: Snapshot, request: Request) -> Snapshot:
     """Add what the nodes have of the running and of the requested services."""
     snapshot, stack = _with_containers(nodes, swarm), request.stack
     names = {image_of(spec) for spec in (*stack.services, *swarm.running.values())}
-    images = _images(nodes, {*map(full_name, names), *nodes.builds})
+    images = images_on_nodes(nodes, {*map(full_name, names), *nodes.builds})
     versions = {
         version_name(name, image.content)
         for name in (full_name(image_of(spec)) for spec in stack.services)
         for image in images[name].values()
         if "@" not in name
     }
-    images |= _images(nodes, versions - images.keys())
+    images |= images_on_nodes(nodes, versions - images.keys())
     for container in (c for name in swarm.running for c in snapshot.containers_of(name)):
         known = images.setdefault(container.image_id, {})
         engine = nodes.engines[container.node]
         if container.node not in known and (row := find_image(engine, container.image_id)):
-            known[container.node] = _image(row, _digest_in(row, container.image_name))
+            known[container.node] = read_image(row, digest_in(row, container.image_name))
     existing = {row["Name"] for row in swarm.objects.networks}
     has_new_network = any("body" in n and n["name"] not in existing for n in stack.networks)
     needs_ipvs = any(s.get("EndpointSpec", {}).get("Mode") != "dnsrr" for s in stack.services)
@@ -102,7 +101,7 @@ def observe_builds(nodes: Nodes, swarm: Snapshot) -> Snapshot:
     repositories = set(map(repository, (*names, *map(image_of, swarm.live.values()))))
     lists = nodes.ask_engines(lambda engine: engine.get("/images/json")).values()
     tags = {tag for rows in lists for row in rows for tag in row.get("RepoTags") or ()}
-    images = _images(nodes, {tag for tag in tags if repository(tag) in repositories})
+    images = images_on_nodes(nodes, {tag for tag in tags if repository(tag) in repositories})
     return replace(_with_containers(nodes, swarm), images=images)
 
 
@@ -139,31 +138,6 @@ def read_container(node: str, row: Row, source: Callable[[str], str] = str) -> C
             if m["Type"] in ("volume", "bind")
         ],
     )
-
-
-def _image(row: dict[str, Any], digest: str = "") -> Image:
-    config = row.get("Config") or {}
-    volumes = sorted(posixpath.normpath(f"/{v.lstrip('/')}") for v in config.get("Volumes") or ())
-    return Image(row["Id"], content_of(row), digest, volumes, config.get("Cmd") or ())
-
-
-def _digest_in(row: Row, name: str) -> str:
-    own = [text for text in row.get("RepoDigests") or () if repository(text) == repository(name)]
-    return min(own, default="").partition("@")[2]
-
-
-def read_images(engine: Engine, names: Iterable[str]) -> dict[str, Image]:
-    """Return those of the images that an Engine has."""
-    return {
-        name: _image(row, registry_digest(engine, name) if row.get("RepoDigests") else "")
-        for name in names
-        if (row := find_image(engine, name))
-    }
-
-
-def _images(nodes: Nodes, names: Collection[str]) -> dict[str, dict[str, Image]]:
-    found = nodes.ask_engines(lambda engine: read_images(engine, names)) if names else {}
-    return {name: {n: own[name] for n, own in found.items() if name in own} for name in names}
 
 
 def _copies(nodes: Nodes, snapshot: Snapshot, request: Request) -> homes.Copies:
@@ -235,53 +209,11 @@ def answer(nodes: Nodes, questions: Iterable[Question], *, may_pull: bool) -> di
             case AskImage(image, node):
                 return question, find_or_pull(nodes, image, node if may_pull else "")
             case AskFiles(image, folder):
-                engine = _engine_with(nodes, image)
+                engine = engine_with(nodes, image)
                 return question, engine and _has_files(engine, image, folder)
 
     with ThreadPool(8) as pool:
         return dict(pool.map(ask, questions))
-
-
-def resolve(nodes: Nodes, image: str) -> Resolved:
-    """Ask an image's registry for its digest, through a manager."""
-    engine, path = (
-        nodes.manager.waiting(REGISTRY_TIMEOUT),
-        f"/distribution/{full_name(image)}/json",
-    )
-    try:
-        return Resolved(
-            engine.request("GET", path, headers=nodes.login(image))["Descriptor"]["digest"]
-        )
-    except ModuleFailed as failure:
-        reason = failure.reason if isinstance(failure, EngineError) else failure.message
-        needs_login = getattr(failure, "status", 0) == 401 or DENIED.search(reason)
-    login = f"`docker login {registry_of(image)}`".replace(f" {DOCKER_HUB}", "")
-    advice = f"its registry asks for a login; run {login}, and deploy with --with-registry-auth"
-    if nodes.login(image):
-        advice = (
-            f"its registry refuses your login or lacks the image; run {login}, and deploy again"
-        )
-    return Resolved("", " ".join(reason.split()), advice if needs_login else "")
-
-
-def _engine_with(nodes: Nodes, image: str) -> Engine | None:
-    if build := nodes.builds.get(image):
-        return build.engine
-    return next((engine for engine in nodes.engines.values() if find_image(engine, image)), None)
-
-
-def find_or_pull(nodes: Nodes, image: str, node: str = "") -> Image | None:
-    """Return an image of any node. If none has it, the named node pulls it."""
-    engine = _engine_with(nodes, image)
-    if engine is None and (engine := nodes.engines.get(node)):
-        nodes.progress(f"pulling {image} on {node}")
-        query = {"fromImage": split_name(image.partition("@")[0])[0], "tag": split_name(image)[1]}
-        with suppress(ModuleFailed):  # The task reports it, and may have a login of its own.
-            read_progress(
-                engine.waiting().request("POST", "/images/create", query, None, nodes.login(image))
-            )
-    row = find_image(engine, image) if engine else None
-    return _image(row) if row else None
 
 
 def _has_files(engine: Engine, image: str, folder: str) -> bool | None:

@@ -68,15 +68,6 @@ class AskRegistry:
 
 
 @dataclass(frozen=True, slots=True)
-class Resolved:
-    """A digest, or why there is none. ``advice`` is set if the registry wants a login."""
-
-    digest: str = ""
-    error: str = ""
-    advice: str = ""
-
-
-@dataclass(frozen=True, slots=True)
 class AskImage:
     """What does an image declare? The answer is an ``Image`` or None.
 

@@ -10,12 +10,13 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from provision.agent.docker.registries import full_name, is_id
 from provision.agent.docker.stack_specs import IMAGE_LABEL
+from provision.cluster.images.availability import Resolved
 from provision.cluster.images.names import is_version_of, plain_name, version_name
 from provision.cluster.placement.rules import allowed, candidates
 from provision.errors import TaskFailed
 from provision.stacks.planning.plan import Plan
 from provision.stacks.request import Request
-from provision.stacks.snapshot import AskImage, AskRegistry, Image, Resolved
+from provision.stacks.snapshot import AskImage, AskRegistry, Image
 from provision.stacks.specs import Row, Spec, container, image_of, repository, short_name
 from provision.stacks.steps import Step
 from provision.stacks.steps.images import NameImage, SendImage

@@ -13,8 +13,8 @@ from provision.cluster.images.names import add_name
 from provision.cluster.images.source import ImageSource
 from provision.cluster.survey.changes import Effect
 from provision.errors import TaskFailed
+from provision.stacks.image_lookup import find_or_pull
 from provision.stacks.nodes import Nodes
-from provision.stacks.observe import find_or_pull
 from provision.stacks.specs import Row, image_of, mounts
 from provision.stacks.steps import Step
 

@@ -17,8 +17,8 @@ from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.errors import TaskFailed
+from provision.stacks.image_lookup import resolve
 from provision.stacks.nodes import Nodes
-from provision.stacks.observe import resolve
 from provision.stacks.specs import Row, changes, image_of
 from provision.stacks.steps import Step
 from provision.stacks.steps.objects import REMOVAL_TIMEOUT
