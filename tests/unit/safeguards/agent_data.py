@@ -4,8 +4,7 @@ from provision.agent import data
 
 
 def existing(lab, machine, paths):
-    # A simulated Engine reports its data folder with the machine's root.
-    return [path for path in paths if machine.path(path.removeprefix(str(machine.root))).exists()]
+    return [path for path in paths if machine.path(path).exists()]
 
 
 def rename_volume(lab, machine, old, new, labels):

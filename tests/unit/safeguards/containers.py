@@ -30,10 +30,10 @@ class Container:
     def mount(self):
         """Hold the present folders of its mounts, even if they are renamed later."""
         for mount in self.mounts:
-            if mount["Type"] == "volume" and not self.machine.path(mount["Source"]).exists():
-                self.machine.path(mount["Source"]).mkdir(parents=True)
-                labels = mount.get("VolumeOptions", {}).get("Labels")
-                self.machine.volume_labels[mount["Source"]] = labels
+            if mount["Type"] == "volume":
+                settings = mount.get("VolumeOptions") or {}
+                options = (settings.get("DriverConfig") or {}).get("Options")
+                self.machine.create_volume(mount["Source"], settings.get("Labels"), options)
         self.inodes = self._inodes()
 
     def _inodes(self):
@@ -50,13 +50,16 @@ class Container:
 
     @property
     def sources(self):
-        sources = (mount["Source"] for mount in self.mounts if not mount.get("ReadOnly"))
-        return [self.moved.get(source, source) for source in sources]
+        """Return the data that it writes to, by the names of ``Machine.resolve``."""
+        return [self._source(mount) for mount in self.mounts if not mount.get("ReadOnly")]
+
+    def _source(self, mount):
+        return self.machine.resolve(self.moved.get(mount["Source"], mount["Source"]))
 
     def folder(self, target):
         """Return the folder on the machine that it has mounted at a target."""
-        (source,) = (mount["Source"] for mount in self.mounts if mount["Target"] == target)
-        return self.machine.path(self.moved.get(source, source))
+        (mount,) = (mount for mount in self.mounts if mount["Target"] == target)
+        return self.machine.path(self._source(mount))
 
     @property
     def state(self):
@@ -77,15 +80,6 @@ class Container:
         self.is_running, self.stops = False, self.stops + 1
 
     def describe(self, identity):
-        mounts = [
-            {
-                **mount,
-                "Destination": mount.get("Target", "/data"),
-                "RW": not mount.get("ReadOnly"),
-                "Name": mount["Source"] if mount["Type"] == "volume" else "",
-            }
-            for mount in self.mounts
-        ]
         names = {
             "Id": identity,
             "Name": f"/{self.name}",
@@ -96,7 +90,19 @@ class Container:
         return names | {
             "State": self.state,
             "Labels": self.labels,
-            "Mounts": mounts,
+            "Mounts": list(map(self._describe_mount, self.mounts)),
             "HostConfig": {},
             "Created": 0,
         }
+
+    def _describe_mount(self, mount):
+        row = {
+            "Type": mount["Type"],
+            "Source": mount["Source"],
+            "Destination": mount.get("Target", "/data"),
+            "RW": not mount.get("ReadOnly"),
+        }
+        if mount["Type"] == "volume":
+            mountpoint = str(self.machine.mountpoint(mount["Source"]))
+            row |= {"Name": mount["Source"], "Source": mountpoint, "Driver": "local"}
+        return row

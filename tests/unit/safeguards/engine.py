@@ -69,9 +69,13 @@ def _answer_locally(machine, method, parts, query, body):
                 ]
             }
         case ["volumes", "create"]:
-            machine.path(body["Name"]).mkdir(parents=True, exist_ok=True)
-            machine.volume_labels[body["Name"]] = body.get("Labels")
-        case ["volumes", name] if machine.path(name).parent.exists():
+            machine.create_volume(body["Name"], body.get("Labels"), body.get("DriverOpts"))
+            return _volume(machine, body["Name"])
+        case ["volumes", name] if machine.has_volume(name) and method == "DELETE":
+            if any(m["Source"] == name for c in machine.containers.values() for m in c.mounts):
+                raise refusal(409, f"remove {name}: volume is in use")
+            machine.remove_volume(name)
+        case ["volumes", name] if machine.has_volume(name):
             return _volume(machine, name)
         case ["containers", "json"]:
             return [
@@ -120,7 +124,7 @@ def _volume(machine, name):
     return {
         "Name": name,
         "Driver": "local",
-        "Mountpoint": str(machine.path(name)),
+        "Mountpoint": str(machine.mountpoint(name)),
         "Labels": machine.volume_labels.get(name),
         "Options": machine.volume_options.get(name),
     }

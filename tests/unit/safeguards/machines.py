@@ -15,7 +15,9 @@ from tests.unit.safeguards.images import digest_of, image_id, volumes_of
 
 LOG = "var/lib/docker/swarm/raft/wal-v3-encrypted/0.wal"
 CERTIFICATE = "var/lib/docker/swarm/certificates/swarm-node.crt"
+VOLUMES = "/var/lib/docker/volumes"
 
+_MOUNTPOINT = re.compile(f"{VOLUMES}/([^/]+)/_data/?")
 _TOOLS = """bash cat cp cut df du find flock grep gzip head install ls mkdir mv rm sh sort stat
 tail tar touch"""
 _SCRIPTS = {
@@ -65,10 +67,41 @@ class Machine:
         (self.root / path).write_text(text)
 
     def path(self, source):
-        """Return the folder of a volume or of a mounted path."""
-        return self.root / (
-            source[1:] if source[0] == "/" else f"var/lib/docker/volumes/{source}/_data"
-        )
+        """Return the folder that a volume or a mounted path leads to."""
+        source = self.resolve(source)
+        return self.root / source[1:] if source[0] == "/" else self.mountpoint(source)
+
+    def mountpoint(self, volume):
+        return self.root / f"{VOLUMES[1:]}/{volume}/_data"
+
+    def resolve(self, source):
+        """Return the one name of some data: a plain volume's name, or else its folder.
+
+        A path may begin with ``root``, as those do that the Engine and the agent report.
+        """
+        if source[0] == "/":
+            source = source.removeprefix(str(self.root)) or "/"
+            volume = _MOUNTPOINT.fullmatch(source)
+            return self.resolve(volume[1]) if volume else source
+        options = self.volume_options.get(source) or {}
+        return self.resolve(options["device"]) if "bind" in options.get("o", "") else source
+
+    def has_volume(self, name):
+        return self.mountpoint(name).parent.exists()
+
+    def create_volume(self, name, labels=None, options=None):
+        """Create a volume. One that exists keeps its labels and options."""
+        if not self.has_volume(name):
+            self.volume_labels[name] = labels
+            if options:
+                self.volume_options[name] = options
+        self.mountpoint(name).mkdir(parents=True, exist_ok=True)
+
+    def remove_volume(self, name):
+        """Remove a volume. The files in the ``device`` of a bound one stay."""
+        shutil.rmtree(self.mountpoint(name).parent)
+        self.volume_labels.pop(name, None)
+        self.volume_options.pop(name, None)
 
     def put(self, source, row):
         self.write(self.path(source) / row, row)
@@ -94,7 +127,7 @@ class Machine:
     def lose(self, volume):
         """Delete a volume, as `docker volume prune` does while its service is down."""
         self.containers = {i: c for i, c in self.containers.items() if volume not in c.sources}
-        shutil.rmtree(self.path(volume).parent)
+        self.remove_volume(volume)
 
     def power(self, *, on):
         with self.lab.lock:  # Another thread could be placing a task on this machine.
@@ -186,7 +219,7 @@ class Machine:
         if (container := self.containers.get(identity)) and not container.is_running:
             for mount in self.containers.pop(identity).mounts:
                 if re.fullmatch("[0-9a-f]{64}", mount["Source"]):
-                    shutil.rmtree(self.path(mount["Source"]).parent)
+                    self.remove_volume(mount["Source"])
 
     def shell(self, command, stdin=b""):
         """Run a command that works on this machine's own files. Other commands just succeed."""

@@ -6,7 +6,7 @@ import json
 import secrets
 from datetime import UTC, datetime
 
-from provision.agent.docker.service_state import is_current
+from provision.agent.docker.service_state import is_current, is_job
 from provision.agent.engine_api import EngineError
 from provision.cluster.survey.answers import meets
 
@@ -18,7 +18,7 @@ def refusal(status, reason):
 
 
 class Swarm:
-    """The image ``broken`` never starts, and the image ``job`` completes at once.
+    """The image ``broken`` never starts, and jobs and the image ``job`` complete at once.
 
     A task with the variable BROKEN fails, so that its update is paused or rolled back. Those whose
     IDs are in ``forgotten`` get no node. It keeps its quorum until a test clears ``has_leader``.
@@ -47,6 +47,8 @@ class Swarm:
         }
         if kind == "networks":
             row |= {**spec, "Id": identity, "Scope": "swarm"}
+        if kind == "services":
+            _begin_iteration(row)
         self.rows[kind][identity] = row
         return row
 
@@ -82,6 +84,7 @@ class Swarm:
             body = row["PreviousSpec"] if query.get("rollback") == "previous" else body
             row.update(PreviousSpec=row["Spec"], Spec=body, Version={"Index": query["version"] + 1})
             row.pop("UpdateStatus", None)
+            _begin_iteration(row)
             row["UpdatedAt"] = datetime.now(UTC).isoformat(timespec="microseconds")
         return row
 
@@ -122,7 +125,7 @@ class Swarm:
             )
             container = machine and machine.containers.get(task["ID"])
             is_running = container and container.is_running
-            is_wanted = service and _is_current(task, service["Spec"])
+            is_wanted = service and _is_current(task, service)
             if not is_wanted or (
                 "NodeID" in task
                 and not (is_running and task["NodeID"] in self._nodes(service, "active", "pause"))
@@ -135,7 +138,7 @@ class Swarm:
                     self._reap(task, members)
         for service in self.rows["services"].values():
             slots = [(slot + 1, None) for slot in range(_count(service["Spec"]))]
-            if "Global" in service["Spec"]["Mode"]:
+            if service["Spec"]["Mode"].keys() & {"Global", "GlobalJob"}:
                 slots = [(0, node) for node in self._nodes(service, "active")]
             states = [self._fill(service, *slot, members)["Status"]["State"] for slot in slots]
             service["ServiceStatus"] = {
@@ -177,7 +180,7 @@ class Swarm:
         is_done = (
             tasks
             and tasks[-1]["Status"]["State"] in ("complete", "failed")
-            and _is_current(tasks[-1], spec)
+            and _is_current(tasks[-1], service)
         )
         if not (is_done or any(task["DesiredState"] == "running" for task in tasks)):
             fields = {
@@ -185,13 +188,14 @@ class Swarm:
                 "Slot": slot,
                 "For": node,
                 "DesiredState": "running",
+                **service.get("JobStatus", {}),
             }
             tasks.append(
                 self.add("tasks", spec["TaskTemplate"], Status={"State": "pending"}, **fields)
             )
         task, image = tasks[-1], spec["TaskTemplate"]["ContainerSpec"]["Image"]
         waits = (spec.get("UpdateConfig") or {}).get("Order") != "start-first" and any(
-            old["Status"]["State"] == "running" and not _is_current(old, spec) for old in tasks
+            old["Status"]["State"] == "running" and not _is_current(old, service) for old in tasks
         )
         waits |= task["ID"] in self.forgotten
         if not ("NodeID" in task or waits or "broken" in image) and (nodes := self._free(service)):
@@ -202,7 +206,7 @@ class Swarm:
                 "ContainerStatus": {"ContainerID": task["ID"]},
             }
             container = members[task["NodeID"]].start_task(spec, task)
-            if "job" in image:
+            if "job" in image or (is_job(spec) and "BROKEN" not in container.environment):
                 container.stop()
                 task["Status"]["State"], task["DesiredState"] = "complete", "shutdown"
             elif "BROKEN" in container.environment:
@@ -215,10 +219,16 @@ class Swarm:
         return task
 
 
+def _begin_iteration(row):
+    """Let a job run again, as each update does."""
+    if is_job(row["Spec"]):
+        row["JobStatus"] = {"JobIteration": dict(row["Version"])}
+
+
 def _count(spec):
-    return spec["Mode"].get("Replicated", {}).get("Replicas", 1)
+    (mode,) = spec["Mode"].values()
+    return mode.get("Replicas", mode.get("TotalCompletions", 1))
 
 
-def _is_current(task, spec):
-    # Without its mode, a job is compared like any other service.
-    return task["Slot"] <= _count(spec) and is_current({"Spec": {**spec, "Mode": {}}}, task)
+def _is_current(task, service):
+    return task["Slot"] <= _count(service["Spec"]) and is_current(service, task)
