@@ -43,6 +43,12 @@ def _keep_options(function: Callable[..., Any]) -> Callable[..., Any]:
 @repository_option
 @password_option
 @_keep_options
+@click.option(
+    "--dump-timeout",
+    type=click.IntRange(min=1),
+    metavar="SECONDS",
+    help="End a dump that takes longer, and save the rest. [default: no limit]",
+)
 @click.option("--init", is_flag=True, help="Create the repository again if it has vanished.")
 @common_options
 @click.pass_context
@@ -52,6 +58,7 @@ def backup(
     /,
     repository: str | None,
     password_file: str | None,
+    dump_timeout: int | None,
     init: bool,
     **keep: int | None,
 ) -> None:
@@ -75,7 +82,8 @@ def backup(
     runs: list[BackupRun] = []
 
     def plan(operation: SwarmOperation) -> list[Step]:
-        runs.append(BackupRun(operation, replace(place, progress=operation.progress)))
+        target = replace(place, progress=operation.progress)
+        runs.append(BackupRun(operation, target, dump_timeout=dump_timeout))
         planned, items = back_up(runs[-1], rules, init=init)
         if settings(ctx).check:
             _show_items(list(map(asdict, items)))

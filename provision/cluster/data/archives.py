@@ -206,9 +206,12 @@ def counter(progress: Progress | None) -> Callable[[int], None]:
 
 
 def _command(step: str, *arguments: Any) -> str:
-    """Return a command without line breaks and special characters, which any login shell runs."""
     modules = [(module.__name__, inspect.getsource(module)) for module in _MODULES[step]]
-    program = _PROGRAM.format(modules=modules, step=step, arguments=arguments)
+    return python_command(_PROGRAM.format(modules=modules, step=step, arguments=arguments))
+
+
+def python_command(program: str) -> str:
+    """Return a command without line breaks and special characters, which any login shell runs."""
     text = base64.b64encode(zlib.compress(program.encode())).decode()
     loader = "import base64,sys,zlib;exec(zlib.decompress(base64.b64decode(sys.argv[1])))"
     return shlex.join(["python3", "-I", "-S", "-c", loader, text])

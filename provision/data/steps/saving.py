@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import secrets
-import shlex
 import tempfile
 import zipfile
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -26,6 +25,7 @@ from provision.cluster.operation import SwarmOperation
 from provision.cluster.swarm import backup as swarm_backup
 from provision.data import contents
 from provision.data.contents import Item, Part, Result
+from provision.data.dumps import BrokenPipeline, Dump
 from provision.data.restic import EmptyInput, Repository, RepositoryError
 from provision.data.snapshot import Image
 from provision.errors import MachineError
@@ -33,16 +33,6 @@ from provision.terminal import clean
 
 _FILES = ("state.json", "id_ed25519", "id_ed25519.pub")
 _FOLDERS = "group_vars host_vars tls consul grants registry software examples"
-
-_IN_TASK = (
-    'id=$(docker ps -q -f "label=com.docker.swarm.service.name=$0" | head -1); '
-    'exec docker exec -i "${id:?no task runs}" sh -c "$1"'
-)
-# The dash of Debian 12 has no pipefail, but such images have bash.
-_STRICT_SHELL = (
-    "(set -o pipefail) 2>/dev/null && exec sh -o pipefail -es; "
-    "command -v bash >/dev/null && exec bash --posix -O xpg_echo -o pipefail -es; exec sh -es"
-)
 
 
 @dataclass
@@ -52,6 +42,7 @@ class BackupRun:
     Attributes:
         missing, failed_dumps: what it lacks, each with the reason.
         identity: its ID, once its index is stored.
+        dump_timeout: seconds after which a dump is ended, or None.
     """
 
     operation: SwarmOperation
@@ -62,6 +53,7 @@ class BackupRun:
     failed_dumps: list[str] = field(default_factory=list)
     identity: str = ""
     started: datetime | None = None
+    dump_timeout: float | None = None
 
     @property
     def cluster_tag(self) -> str:
@@ -148,15 +140,20 @@ class SaveDump(Action[BackupRun]):
         return f"save the dump of {self.service}"
 
     def run(self, backup: BackupRun) -> None:
-        def write(target: IO[bytes]) -> None:
-            remote = shlex.join(["sh", "-c", _IN_TASK, self.service, _STRICT_SHELL])
-            # The command may have a password, and must not read the rest of itself as its input.
-            script = f"{{\n{self.command}\n}} </dev/null\n".encode()
-            cluster = backup.operation.cluster
-            node_ssh.stream(cluster, self.node, remote, root=True, stdin=script, stdout=target)
-
         backup.announce(self)
-        if error := backup.add(Part("dump", f"{self.service}.dump", self.node), write):
+        cluster, progress = backup.operation.cluster, backup.operation.progress
+        part = Part("dump", f"{self.service}.dump", self.node)
+        dump = Dump(self.service, self.node, self.command, backup.dump_timeout)
+        error = backup.add(part, partial(dump.write, cluster, progress))
+        if isinstance(error, BrokenPipeline):  # `sort | head` is correct, but not with pipefail.
+            line = (
+                f"warning: a pipeline in the dump of {self.service} stops reading early, so the "
+                "dump runs again, and only the last command of each pipeline is checked"
+            )
+            progress(clean(line))
+            dump = replace(dump, pipefail=False)
+            error = backup.add(part, partial(dump.write, cluster, progress))
+        if error:
             backup.failed_dumps.append(f"the dump of {self.service}: {error.message}")
 
 

@@ -266,6 +266,27 @@ def test_a_deployment_waits_for_a_dump_that_outlasts_an_unrenewed_lock(shop):
     shop("cluster backup --keep-last 1")
 
 
+def test_a_stuck_dump_ends_in_its_container_after_a_timeout_and_after_a_kill(shop):
+    def sleepers():
+        return shop.on(1, "grep -las '^sleep.987[6]' /proc/[0-9]*/cmdline", check=False).split()
+
+    dump = {"provision.dump": "echo header; (trap '' TERM; sleep 9876) & sleep 9876 | cat"}
+    document = notes("text:/text", labels=dump, placement={"constraints": ["node.role==manager"]})
+    shop.deploy("stuck", document)
+    shop("cluster backup --dump-timeout 3", expect=1)
+    assert not sleepers()
+    newest = json.loads(shop("cluster backups --json"))[-1]["id"]
+    items = json.loads(shop(f"cluster backups --backup {newest} --json"))
+    assert [item["name"] for item in items if item["result"] == "missing"] == ["stuck_app"]
+    shop.kill("cluster backup", sleepers)
+    eventually(lambda: not sleepers(), "the end of the dump", timeout=60)
+    shop("deploy rm stuck --yes")
+    shop.on(
+        1, "docker ps -aq -f volume=stuck_text | xargs -r docker rm -f; docker volume rm stuck_text"
+    )
+    shop("cluster backup --keep-last 1")
+
+
 def test_one_volume_is_restored_and_its_present_files_are_kept(shop):
     shop.on(1, f"echo new | tee {VOLUMES}/notes_text/_data/file '/srv/my notes/file'")
     shop("cluster restore --volume notes_text --yes")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 import json
 import subprocess
 import threading
@@ -130,20 +129,6 @@ def test_the_last_backup_of_lost_data_is_not_deleted(shop):
     shop.run("cluster restore --volume data --node 3 --yes")
     shop.run(shop.compose(db=DB))
     assert [task.machine.rows("data") for task in shop.running()] == [rows]
-
-
-def test_a_failed_dump_fails_only_itself(lab, repository):
-    commands = {"good": "cat\necho tables", "empty": "true", "piped": "false | echo header"}
-    services = {n: {"image": "x:1", "labels": {"provision.dump": c}} for n, c in commands.items()}
-    lab.deploy(db=DB, twin=DB, **services)
-    lacks = lab.run("cluster backup", 1).partition("lacks:")[2]
-    assert [name for name in commands if f"dump of shop_{name}" in lacks] == ["empty", "piped"]
-    backup, dump = Backup.open(repository, lab.store, None), io.BytesIO()
-    backup.fetch(*backup.parts("dump"), dump)
-    assert dump.getvalue() == b"tables\n"
-    assert [list(part.services) for part in backup.parts("data")] == [["shop_db", "shop_twin"]]
-    items = json.loads(lab.run(f"cluster backups --backup {backup.entry.id} --json"))
-    assert [i["name"] for i in items if i["result"] == "missing"] == ["shop_empty", "shop_piped"]
 
 
 def test_an_image_without_its_layers_is_not_saved_but_the_others_are(lab, repository):

@@ -38,6 +38,23 @@ def test_a_lock_that_is_renewed_is_not_taken_over(lab, lock, holder):
     assert lab.swarm.find("configs", lock["ID"])
 
 
+def test_a_lock_that_is_renewed_outlasts_its_expiry_and_expires_after_the_last_renewal(lab):
+    labels = {"host": "ci", "process": "7", "command": "provision cluster backup"}
+    row = lab.swarm.add("configs", {"Name": "provision-lock-cluster", "Labels": labels})
+    last_renewal = lab.now + 4 * stack_lock.EXPIRY
+    removals = []
+
+    def renew():
+        row["Version"] = {"Index": min(lab.now, last_renewal)}
+
+    with (
+        lab.at("GET /configs", renew),
+        lab.at(f"DELETE /configs/{row['ID']}", lambda: removals.append(lab.now)),
+    ):
+        lab.deploy(web=WEB)
+    assert removals[0] >= last_renewal + stack_lock.EXPIRY
+
+
 @pytest.mark.parametrize("has_ended", [False, True])
 def test_an_abandoned_lock_is_taken_over(lab, lock, has_ended):
     if has_ended:
