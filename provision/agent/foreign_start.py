@@ -5,7 +5,8 @@ library once, and forks for each request, so that no state passes from one task 
 
 A request is a line of JSON on stdin, so that no parameter is on a command line or in a file. Two
 lines answer it: the ID of the module's process, and its exit status and output. The library gets
-the parameters in the same way as in ``ansible.module_utils.testing``.
+the parameters in the same way as in ``ansible.module_utils.testing``. The module's secrets follow
+its errors, so that the controller can hide them even if the module has crashed.
 """
 
 from __future__ import annotations
@@ -24,6 +25,9 @@ import tempfile
 import traceback
 from contextlib import suppress
 from typing import IO, Any, Dict, Iterator, List, NoReturn
+
+SECRETS_PREFIX = "provision-secrets: "
+"""Begins the line of stderr that lists the values of ``no_log`` parameters as JSON."""
 
 _BASIC = "ansible.module_utils.basic"
 _SYSTEM_FILES = ("/etc/ld.so.cache", "/etc/localtime", "/etc/nsswitch.conf", "/usr/lib/locale")
@@ -115,9 +119,10 @@ def _send(replies: IO[bytes], value: Any) -> None:
 def _run_and_exit(request: Dict[str, Any], imports: IO[bytes]) -> NoReturn:
     """Run a module, and end as Python would, but without taking the library apart."""
     status, inherited = 1, len(sys.modules)
+    secrets = _Secrets()
     try:
         gc.enable()
-        status = _run(request)
+        status = _run(request, secrets)
         if "threading" in sys.modules:
             sys.modules["threading"]._shutdown()
         atexit._run_exitfuncs()
@@ -129,10 +134,44 @@ def _run_and_exit(request: Dict[str, Any], imports: IO[bytes]) -> NoReturn:
         names = list(sys.modules)[inherited:]
         imports.write(" ".join(n for n in names if n.partition(".")[0] in _PRELOADED).encode())
     finally:
+        with suppress(Exception):
+            secrets.report()
         os._exit(status)
 
 
-def _run(request: Dict[str, Any]) -> int:
+class _Secrets:
+    """Collects the values that a module has declared as secret."""
+
+    def __init__(self) -> None:
+        self._modules: List[Any] = []
+        self._tracker: Any = None
+
+    def watch(self, basic: Any) -> None:
+        """Remember each ``AnsibleModule``, and what the registry of ansible-core 2.22 receives."""
+
+        def new(cls: Any, *args: Any, **kwargs: Any) -> Any:
+            self._modules.append(object.__new__(cls))
+            return self._modules[-1]
+
+        with suppress(AttributeError):
+            basic.AnsibleModule.__new__ = staticmethod(new)
+        with suppress(AttributeError):
+            self._tracker = basic._secrets._secret_masker.track_new_secrets()
+
+    def report(self) -> None:
+        values = set(self._tracker.flush()) if self._tracker else set()
+        for module in self._modules:
+            values.update(getattr(module, "no_log_values", ()))
+        texts = [
+            os.fsdecode(value) if isinstance(value, bytes) else str(value)
+            for value in values
+            if value
+        ]
+        if texts:
+            os.write(2, "\n{}{}\n".format(SECRETS_PREFIX, json.dumps(texts)).encode("ascii"))
+
+
+def _run(request: Dict[str, Any], secrets: _Secrets) -> int:
     _use_folder(request["folder"])
     # Modules that restart themselves with another Python read these names.
     names = {"_module_fqn": request["name"], "_modlib_path": sys.path[0]}
@@ -140,6 +179,7 @@ def _run(request: Dict[str, Any]) -> int:
         basic: Any = importlib.import_module(_BASIC)
         basic._ANSIBLE_ARGS = json.dumps({"ANSIBLE_MODULE_ARGS": request["params"]}).encode("ascii")
         basic._ANSIBLE_PROFILE = "legacy"
+        secrets.watch(basic)
         runpy.run_module(request["name"], init_globals=names, run_name="__main__", alter_sys=True)
     except SystemExit as error:
         if error.code is None or isinstance(error.code, int):

@@ -22,6 +22,7 @@ from provision.report.results import failure_message, warning_texts
 from provision.report.text import plain_value
 from provision.runner import events
 from provision.runner.events import Event, PluginOutput, Status, Subscriber, Warned
+from provision.runner.run_secrets import hide_plugin_secrets
 from provision.templating.plugins import PLUGINS
 
 _STYLES = {
@@ -116,7 +117,7 @@ def _printer(console: Subscriber) -> Any:
     ) -> None:
         # Skip log-only text, because it repeats text that is already on the screen.
         if screen_only or not log_only:
-            text = str(msg).replace("\r", "").removesuffix("\n")
+            text = hide_plugin_secrets(str(msg)).replace("\r", "").removesuffix("\n")
             console(PluginOutput(text=text, style=_STYLES.get(color or "", ""), error=stderr))
 
     return display
@@ -258,8 +259,10 @@ class CallbackPlugins:
         for key, kind in (("warnings", "WarningSummary"), ("deprecations", "DeprecationSummary")):
             if key in result:
                 data[key] = [summary(kind, text) for text in warning_texts(result[key])]
-        fields = {"name": task.name, "action": task.action, "args": task.args}
         result_class: Any = import_module("ansible.executor.task_result").TaskResult
+        if "utr" in result_class.__init__.__code__.co_varnames:
+            return result_class(self._host(host), task, _unified_result(data, result))
+        fields = {"name": task.name, "action": task.action, "args": task.args}
         return result_class(self._host(host), task, data, fields)
 
     def _included(self, event: events.Included) -> Any:
@@ -271,8 +274,20 @@ class CallbackPlugins:
         return included
 
 
+def _unified_result(data: Mapping[str, Any], result: Mapping[str, Any]) -> Any:
+    """Return the object from which newer versions of ansible-core read a callback's result."""
+    to_native = import_module("ansible.utils.vars").transform_to_native_types
+    states = ("changed", "failed", "skipped", "unreachable")
+    return SimpleNamespace(
+        **{name: bool(result.get(name)) for name in states},
+        **{name: data.get(name) for name in ("deprecations", "exception", "warnings")},
+        no_log=data["_ansible_no_log"],
+        as_result_dict=lambda **_: to_native(dict(data)),
+    )
+
+
 def _is_result(value: Any) -> bool:
-    return hasattr(value, "task_fields")
+    return hasattr(value, "is_changed")
 
 
 def _outcome(status: Status) -> str:

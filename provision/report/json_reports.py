@@ -43,6 +43,8 @@ from provision.runner import events
 from provision.runner.events import Event, Status
 from provision.terminal import clean
 
+_INTERNAL_FIELDS = ("secret_source", "task")
+
 
 class EventLog:
     """Writes each event to a file immediately. Raises ProvisionError if it cannot be opened."""
@@ -65,7 +67,7 @@ class EventLog:
 
 def as_object(event: Event) -> dict[str, Any]:
     """Return an event as the JSON object that the module's docstring describes."""
-    names = (field.name for field in fields(event) if field.name != "task")
+    names = (field.name for field in fields(event) if field.name not in _INTERNAL_FIELDS)
     values = {name: _value(getattr(event, name)) for name in names}
     return {"event": type(event).__name__, **values}
 

@@ -239,7 +239,8 @@ class Narrator:
         if at is not None:
             yield f"Origin: {_absolute(at)}"
         key = (event.task_id, at)
-        skip_excerpt = key in self._excerpts or event.status is Status.UNREACHABLE
+        is_unreachable = event.status is Status.UNREACHABLE
+        skip_excerpt = key in self._excerpts or is_unreachable or event.secret_source
         if at is not None and task is not None and not skip_excerpt and not task.no_log:
             self._excerpts.add(key)
             # Show no context, because the surrounding lines may belong to a task with no_log.

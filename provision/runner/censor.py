@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from provision.runner.events import ALWAYS_SHOWN
@@ -11,6 +11,13 @@ HIDDEN = "********"
 CENSORED = "the output has been hidden because 'no_log: true' was specified for this result"
 
 _SHOWN_WITH_NO_LOG = ("changed", "failed", "skipped", "unreachable", "attempts", "retries")
+_RESULT_KEYS = frozenset(
+    {*_SHOWN_WITH_NO_LOG, ALWAYS_SHOWN, "censored", "exception", "hint", "location", "msg", "rc"}
+    | {"after", "after_header", "before", "before_header", "diff", "prepared"}
+    | {"ansible_facts", "deprecations", "item", "results", "warnings"}
+    | {"stderr", "stderr_lines", "stdout", "stdout_lines"}
+)
+"""The keys that subscribers read. They stay intact even if a short secret is a part of one."""
 
 
 class Censor:
@@ -82,19 +89,28 @@ def hide_values(value: Any, secrets: Sequence[str]) -> Any:
     if not secrets:
         return value
     # Replace the longest first, because a secret can contain another one.
-    return _hide(value, sorted(set(secrets), key=len, reverse=True))
+    longest_first = sorted(set(secrets), key=len, reverse=True)
+    return hide_with(value, lambda text: hide_text(text, longest_first))
 
 
-def _hide(value: Any, secrets: Sequence[str]) -> Any:
+def hide_text(text: str, secrets: Sequence[str]) -> str:
+    """Return text with the secrets replaced, in their order."""
+    for secret in secrets:
+        if secret in text:
+            text = text.replace(secret, HIDDEN)
+    return text
+
+
+def hide_with(value: Any, hide: Callable[[str], str]) -> Any:
+    """Return a value whose texts, keys and numbers have passed through ``hide``."""
     if isinstance(value, str):
-        for secret in secrets:
-            if secret in value:
-                value = value.replace(secret, HIDDEN)
-        return value
+        return hide(value)
     if isinstance(value, Mapping):
-        return {_hide(key, secrets): _hide(inner, secrets) for key, inner in value.items()}
+        return {
+            key if key in _RESULT_KEYS else hide_with(key, hide): hide_with(inner, hide)
+            for key, inner in value.items()
+        }
     if isinstance(value, list | tuple):
-        return [_hide(inner, secrets) for inner in value]
-    if isinstance(value, int | float) and not isinstance(value, bool) and str(value) in secrets:
-        return HIDDEN
-    return value
+        return [hide_with(inner, hide) for inner in value]
+    is_number = isinstance(value, int | float) and not isinstance(value, bool)
+    return HIDDEN if is_number and hide(str(value)) == HIDDEN else value

@@ -1,6 +1,6 @@
 """The events of a run. The console and the report files subscribe to them.
 
-Events contain no secrets: ``Censor`` removes them.
+Events contain no secrets: ``Censor`` removes those of a task, and ``RunSecrets`` those of the run.
 
 Subscribers share an event and must not change it. The classes are not frozen and have no ``__eq__``
 or ``__repr__``, because ``dataclass`` would compile these methods at every start.
@@ -88,7 +88,11 @@ class TaskStarted(Event):
 
 @dataclass(kw_only=True, eq=False, repr=False)
 class ItemFinished(Event):
-    """A host has finished one item of a task's loop."""
+    """A host has finished one item of a task's loop.
+
+    Parameters:
+        secret_source: As in ``HostFinished``.
+    """
 
     task_id: int
     host: str
@@ -96,6 +100,7 @@ class ItemFinished(Event):
     status: Status
     result: Mapping[str, Any]
     delegate: str | None = None
+    secret_source: bool = False
 
 
 @dataclass(kw_only=True, eq=False, repr=False)
@@ -172,6 +177,7 @@ class HostFinished(Event):
         duration: How long the task took, in seconds.
         on_node: How long its modules ran on the node, in seconds. They may have run before the task
             began, because tasks can be sent early.
+        secret_source: The task has failed, and its source lines contain a secret.
     """
 
     task_id: int
@@ -184,6 +190,7 @@ class HostFinished(Event):
     notify: Sequence[str] = ()
     duration: float = 0.0
     on_node: float = 0.0
+    secret_source: bool = False
 
 
 @dataclass(kw_only=True, eq=False, repr=False)

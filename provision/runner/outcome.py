@@ -38,6 +38,7 @@ class Outcome:
         delegate: The host that ran the task instead of the task's own host.
         duration: How long the task took, in seconds.
         on_node: How long its modules ran on nodes, in seconds.
+        secret_source: The task has failed, and its source lines contain a secret.
     """
 
     status: Status = Status.OK
@@ -52,6 +53,7 @@ class Outcome:
     delegate: str | None = None
     duration: float = 0.0
     on_node: float = 0.0
+    secret_source: bool = False
 
     @property
     def failed(self) -> bool:

@@ -20,6 +20,7 @@ from provision.runner.files.contents import Contents
 from provision.runner.files.folders import Batches
 from provision.runner.handlers.pending import PendingHandlers
 from provision.runner.options import RunOptions
+from provision.runner.run_secrets import RunSecrets
 from provision.runner.variables import magic
 from provision.runner.variables.collected import CollectedVariables
 from provision.runner.variables.layers import Layers
@@ -42,6 +43,7 @@ class RunState:
         canceled: Set when the user aborts the run, which ends all waiting.
         pending_handlers: Notified handlers that have not run, in this run or in earlier ones.
         loaded: Task files and roles that includes have loaded.
+        secrets: The values that no event may contain.
         lock: Protects data that the threads of several hosts change.
     """
 
@@ -83,6 +85,7 @@ class RunState:
         self.connections = Connections(self.templar, options, self.is_implicit, self.warn)
         self.contents = Contents(options.vault)
         self.batches = Batches()
+        self.secrets = RunSecrets()
         self.start_at = options.start_at_task
         self.confirm_task = options.step
         self.loaded: dict[Any, Any] = {}
@@ -104,6 +107,7 @@ class RunState:
 
     def publish(self, event: Event) -> None:
         """Pass an event to every subscriber, one event at a time."""
+        event = self.secrets.hide_in(event)
         with self._publish_lock:
             for subscriber in self._subscribers:
                 subscriber(event)

@@ -64,12 +64,15 @@ def job_status(context: TaskContext, args: Mapping[str, Any]) -> Result:
     """Run `async_status` on the node, and return the job's result if it has ended."""
     directory = job_directory(context.scope)
     result = context.call("async_status", {**args, "_async_dir": directory})
-    if "module_stdout" not in result or "msg" in result:
+    if "module_stdout" not in result:
         return result
     # The job was a foreign module, whose result is in its output.
-    job = {name: value for name, value in result.items() if name not in _OUTPUT_KEYS}
-    from provision.runner.foreign.call import result_of  # slow to import
+    from provision.runner.foreign.call import result_of, take_secrets  # slow to import
 
+    result = take_secrets(context, {"module_stderr": "", **result})
+    if "msg" in result:
+        return result
+    job = {name: value for name, value in result.items() if name not in _OUTPUT_KEYS}
     job.update({"stderr": result["module_stderr"], **result_of("the module", result)})
     add_lines(job)
     return job

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 from collections.abc import Mapping
 from typing import Any
 
+from provision.agent.foreign_start import SECRETS_PREFIX
 from provision.errors import TaskFailed
 from provision.installed_ansible import installed_ansible
 from provision.playbook.foreign import ForeignSpec
 from provision.runner.context import TaskContext
 from provision.runner.foreign.program import Executable, program_of
 from provision.runner.outcome import Result, add_lines
+from provision.runner.run_secrets import spellings
 
 _TYPE = "__ansible_type"
+_NEW_SECRETS = "_ansible_new_secrets"
+_SECRETS_LINE = re.compile(rf"\n{re.escape(SECRETS_PREFIX)}(.*)\n")
 
 
 def run(context: TaskContext) -> Result:
@@ -52,9 +57,38 @@ def run(context: TaskContext) -> Result:
             report = context.call("foreign", args, program.payload.zipped())
     if "module_stdout" not in report:
         return report  # the module timed out, could not be started, or runs in the background
-    result = result_of(spec.name, report)
+    result = result_of(spec.name, take_secrets(context, report))
     add_lines(result)
     return result
+
+
+def take_secrets(context: TaskContext, report: Result) -> Result:
+    """Hide the secrets that a module has reported, and return the report without their list.
+
+    Parameters:
+        report: The agent's result with module_stdout and module_stderr.
+    """
+    declared: list[str] = []
+    for line in _SECRETS_LINE.findall(report["module_stderr"]):
+        with contextlib.suppress(ValueError, RecursionError):
+            declared += _texts(json.loads(line))
+    context.censor.add_secrets([text for secret in declared for text in spellings(secret)])
+    if declared and _results_keep_secrets():
+        context.run.secrets.add(declared)
+    if _NEW_SECRETS in report["module_stdout"]:
+        raw_result, _ = _find_json(report["module_stdout"])
+        context.run.secrets.add(_texts(plain((raw_result or {}).get(_NEW_SECRETS))))
+    return {**report, "module_stderr": _SECRETS_LINE.sub("", report["module_stderr"])}
+
+
+def _texts(values: Any) -> list[str]:
+    return [str(value) for value in values] if isinstance(values, list) else []
+
+
+def _results_keep_secrets() -> bool:
+    """Return whether Ansible's library leaves secrets in results, where later tasks find them."""
+    ansible = installed_ansible()
+    return ansible is not None and (ansible.core / "module_utils" / "secrets.py").is_file()
 
 
 def _internal_params(context: TaskContext) -> dict[str, Any]:

@@ -105,6 +105,7 @@ class Strategy(ABC):
                 notify=tuple(outcome.notify),
                 duration=outcome.duration,
                 on_node=outcome.on_node,
+                secret_source=outcome.secret_source,
             )
         )
 

@@ -23,12 +23,14 @@ from provision.playbook.foreign import ForeignSpec
 from provision.runner import outcome as results
 from provision.runner.actions import background
 from provision.runner.actions.registry import controller_part
+from provision.runner.censor import hide_values
 from provision.runner.context import TaskContext
 from provision.runner.events import ItemFinished, Retrying, Status
 from provision.runner.keywords import render_bool
 from provision.runner.outcome import Outcome, Result
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import Arguments, PlayState
+from provision.runner.run_secrets import spellings
 from provision.runner.task import check_mode, conditions
 from provision.runner.task.loops import Item, combine, items_of
 from provision.runner.task.preparation import TaskPreparation
@@ -83,6 +85,7 @@ class TaskExecutor:
         outcome.result = result
         outcome.status = status = results.status_of(result)
         outcome.shown = self._censor.result(result)
+        outcome.secret_source = self._has_secret_source(result)
         outcome.ignored = (
             status is Status.FAILED and self._ignore_errors and not outcome.missing_file
         ) or (status is Status.UNREACHABLE and self._ignore_unreachable)
@@ -173,6 +176,7 @@ class TaskExecutor:
                 status=results.status_of(result),
                 result=self._censor.result(result),
                 delegate=self.preparation.delegate.name if self.preparation.delegate else None,
+                secret_source=self._has_secret_source(result),
             )
         )
         return result
@@ -355,6 +359,15 @@ class TaskExecutor:
             return False
 
     # results
+
+    def _has_secret_source(self, result: Result) -> bool:
+        """Return whether a task has failed, and a secret is written in the task itself."""
+        if not result.get("failed"):
+            return False
+        task = self.task
+        written = repr([task.args, task.loop and task.loop.items, task.settings.vars[-1:]])
+        secrets = [text for secret in self._censor.secrets for text in spellings(secret)]
+        return self._run.secrets.hide(hide_values(written, secrets)) != written
 
     def _error_result(self, error: Exception) -> Result:
         # As under Ansible, a later task may install Python with `raw`.

@@ -13,15 +13,16 @@ from hypothesis import strategies as st
 
 from provision import report
 from provision.report.console import make_console
-from provision.runner.censor import hide_values
-from provision.runner.events import Event, HostFinished, ItemFinished, Subscriber
+from provision.report.json_reports import as_object
+from provision.runner.censor import HIDDEN, hide_values
+from provision.runner.events import Event, HostFinished, ItemFinished, RunFinished, Subscriber
 from tests.unit.report.support import Terminal
 from tests.unit.runner.harness import Project, Recorded
 from tests.unit.runner.local_sessions import LocalSessions
 
 
 def events_text(events: list[Event]) -> str:
-    return json.dumps([repr(event) for event in events])
+    return json.dumps([as_object(event) for event in events])
 
 
 def test_no_log_hides_results_items_labels_and_output(project: Project) -> None:
@@ -159,3 +160,50 @@ def test_verbose_results_show_arguments_of_modules(project: Project) -> None:
     )
     assert ["invocation" in result for result in run.results("a")] == [False, True]
     assert "invocation" not in run.results("b")[-1]
+
+
+def test_a_secret_that_a_module_reports_is_hidden_for_the_rest_of_the_run(project: Project) -> None:
+    """The module answers as those of ansible-core 2.22 do."""
+    key = 'first "line"\nsecond line'
+    answer = {"key": key, "pin": 4711, "_ansible_new_secrets": [key, "4711"]}
+    project.write("library/sign_in", f"#!/bin/sh\ncat <<'END'\n{json.dumps(answer)}\nEND\n")
+    run = project.play("""
+        - hosts: a
+          gather_facts: false
+          tasks:
+            - {sign_in: {}, register: login}
+        - hosts: b
+          gather_facts: false
+          vars: {login: "{{ hostvars.a.login }}"}
+          tasks:
+            - debug: {msg: "{{ login.key | length }}"}
+            - debug: {msg: ["{{ login.pin }}", "{{ login.key | to_json }}"]}
+              name: "Use {{ login.pin }}"
+            - debug: {msg: "{{ item }}"}
+              loop: "{{ login.key.splitlines() }}"
+            - set_stats: {data: {pin: "{{ login.pin }}"}}
+    """)
+    assert run.messages("b") == [len(key), [HIDDEN, f'"{HIDDEN}"'], HIDDEN, HIDDEN]
+    assert "Use ********" in run.titles()
+    assert run.of(RunFinished)[0].stats == {"": {"pin": HIDDEN}}
+    assert "second line" not in events_text(run.events)
+
+
+def test_a_short_secret_leaves_the_keys_that_reports_read(project: Project) -> None:
+    answer = {"failed": True, "msg": "no", "_ansible_new_secrets": ["e", "s"]}
+    project.write("library/refuse", f"#!/bin/sh\necho '{json.dumps(answer)}'\n")
+    result = project.tasks("- refuse:", hosts="a").results("a")[0]
+    assert (result["failed"], result["changed"], result["msg"]) == (True, False, "no")
+
+
+@pytest.mark.parametrize(("password", "is_secret"), [("hunter2", True), ("'{{ word }}'", False)])
+def test_a_source_line_with_a_secret_is_marked(
+    project: Project, password: str, is_secret: bool
+) -> None:
+    run = project.tasks(
+        f"- uri: {{url: 'http://example.invalid', url_password: {password}}}",
+        hosts="a",
+        extra_vars={"word": "hunter2"},
+        sessions=LocalSessions(lambda target, request: {"failed": True, "msg": "no"}),
+    )
+    assert run.of(HostFinished)[0].secret_source is is_secret
