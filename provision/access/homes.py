@@ -33,6 +33,12 @@ SETTING, DISPOSABLE = "provision.data", "disposable"
 SHARED = "shared"
 """Its value for a service that may write to data beside services that its files do not name."""
 
+KEPT_SOURCES = "provision.kept-sources"
+"""The label of a service whose volumes exist with other options than its mounts ask for.
+
+Its value is JSON that maps each such volume to the result of ``volume_source``.
+"""
+
 Spec = Mapping[str, Any]
 
 
@@ -70,27 +76,54 @@ def setting(spec: Spec, name: str) -> str:
     return str({**(container.get("Labels") or {}), **(spec.get("Labels") or {})}.get(name, ""))
 
 
+def volume_source(name: str, driver: str | None, options: Mapping[str, str] | None) -> str:
+    """Return where a volume has its files: its name, the folder that it binds, or "" if remote."""
+    if (driver or "local") != "local":
+        return ""
+    if not options:
+        return name
+    is_bound = "bind" in options.get("o", "") and options.get("device")
+    return posixpath.normpath(options["device"]) if is_bound else ""
+
+
+def declared_source(mount: Spec) -> str:
+    """Return the volume or path that a mount asks for, or "" if it is anonymous or remote."""
+    driver = (mount.get("VolumeOptions") or {}).get("DriverConfig") or {}
+    return volume_source(mount.get("Source") or "", driver.get("Name"), driver.get("Options"))
+
+
+def kept_sources(spec: Spec) -> dict[str, str]:
+    with suppress(ValueError, LookupError, TypeError):
+        return dict(json.loads(spec["Labels"][KEPT_SOURCES]))
+    return {}
+
+
+def keep_sources(spec: dict[str, Any], sources: Mapping[str, str]) -> None:
+    """Set or remove a service's label ``KEPT_SOURCES``."""
+    if sources:
+        spec.setdefault("Labels", {})[KEPT_SOURCES] = json.dumps(sources, sort_keys=True)
+    else:
+        (spec.get("Labels") or {}).pop(KEPT_SOURCES, None)
+
+
+def real_source(spec: Spec, mount: Spec) -> str:
+    """Return what a mount leads to. Docker ignores its options for a volume that exists."""
+    return kept_sources(spec).get(mount.get("Source") or "", declared_source(mount))
+
+
 def data_of(spec: Spec, *, disposable: bool = False) -> dict[str, dict[str, str]]:
     """Return the volumes and paths to which a service writes data, with the volumes' labels."""
     data = {}
     for mount in (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ():
-        options = mount.get("VolumeOptions") or {}
-        labels, driver = options.get("Labels") or {}, options.get("DriverConfig") or {}
-        source = re.sub(r"{{\s*\.Task\.Slot\s*}}", "1", mount.get("Source") or "")
+        labels = (mount.get("VolumeOptions") or {}).get("Labels") or {}
+        source = re.sub(r"{{\s*\.Task\.Slot\s*}}", "1", real_source(spec, mount))
         source = re.sub(r"{{\s*\.Service\.Name\s*}}", spec["Name"], source)
-        if device := driver.get("Options"):
-            source = device.get("device", "") if "bind" in device.get("o", "") else ""
         is_disposable = not disposable and DISPOSABLE in (
             setting(spec, SETTING),
             labels.get(SETTING),
         )
-        is_local = (driver.get("Name") or "local") == "local" and "{{" not in source
-        if (
-            source
-            and is_local
-            and may_hold_data(source)
-            and not (is_disposable or mount.get("ReadOnly"))
-        ):
+        is_local = source and "{{" not in source
+        if is_local and may_hold_data(source) and not (is_disposable or mount.get("ReadOnly")):
             data[posixpath.normpath(source)] = dict(labels)
     return {
         s: data[s] for s in sorted(data) if not any(s.startswith(f"{outer}/") for outer in data)
@@ -100,11 +133,9 @@ def data_of(spec: Spec, *, disposable: bool = False) -> dict[str, dict[str, str]
 def read_only(spec: Spec) -> list[str]:
     """Return the volumes and paths that a service only reads."""
     mounts = (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ()
-    return [
-        m["Source"]
-        for m in mounts
-        if m.get("ReadOnly") and m.get("Source") and may_hold_data(m["Source"])
-    ]
+    named = [mount for mount in mounts if mount.get("ReadOnly") and mount.get("Source")]
+    sources = (real_source(spec, mount) or mount["Source"] for mount in named)
+    return list(filter(may_hold_data, sources))
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,6 +148,8 @@ class Copy:
         size, modified: the bytes and the latest time stamp of its files, if they were measured.
         is_partial: whether it has too many files to measure them all.
         digest: the hash of its names and contents, if it is small.
+        inode: identifies its folder on that node, also after it was renamed.
+        is_outdated: a move or a restore has put another copy in its place.
     """
 
     path: str = ""
@@ -127,6 +160,8 @@ class Copy:
     modified: float = 0
     is_partial: bool = False
     digest: str = ""
+    inode: str = ""
+    is_outdated: bool = False
 
     @property
     def is_unreadable(self) -> bool:
@@ -246,13 +281,18 @@ class Layout:
             with suppress(ValueError, LookupError, TypeError):
                 fields = json.loads(row["Spec"]["Labels"][RECORD])
                 records[fields["service"]] = Home(*(fields[key] for key in Home.__slots__))
-        for home in homes.in_use():  # A rollback or `docker` may have changed the mounts.
+        return homes.with_specs(specs)
+
+    def with_specs(self, specs: Mapping[str, Spec]) -> Layout:
+        """Return the layout in which each home has the data that its service mounts now."""
+        records = dict(self.records)
+        for home in self.in_use():  # A rollback or `docker` may have changed the mounts.
             data = list(data_of(specs[home.service]))
             kept = [source for source in home.data if source in data]
             records[home.service] = replace(
                 home, data=kept or data, token=home.token if kept else ""
             )
-        return homes
+        return Layout(records, specs, self.entries)
 
     def in_use(self) -> list[Home]:
         return [self.records[name] for name in sorted(self.specs) if has_home(self.specs[name])]

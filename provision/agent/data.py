@@ -38,6 +38,9 @@ from provision.agent.survey.stored import REMOTE_TYPES, SERVICE_LABEL, may_hold_
 MARK = "provision-home-"
 """The beginning of a file's name. The rest is the token of a home that this copy belongs to."""
 
+OUTDATED = "provision-outdated"
+"""The name of a file that says that a move or a restore has replaced this copy with another."""
+
 STACK_FOLDERS = "/srv/provision-stacks"
 """Has the data that Compose files keep in their project, such as ``./data``. Only root enters."""
 
@@ -95,6 +98,12 @@ def _engine(method: str, path: str, body: Any = None) -> Any:
     if response.status >= 400 and response.status != 404:
         raise OSError(answer["message"])
     return None if response.status == 404 else answer
+
+
+def first_process(container: str) -> int:
+    """Return the ID of a container's first process, or 0 if it does not run."""
+    row = _engine("GET", f"/containers/{quote(container, safe='')}/json")
+    return int(row["State"]["Pid"]) if row else 0
 
 
 def mounts() -> Dict[str, str]:
@@ -189,9 +198,11 @@ def examine(sources: Sequence[str], measure: bool) -> Dict[str, Any]:
                 copies[source] = {"is_local": False, "path": place.foreign}
                 continue
             with suppress(FileNotFoundError, NotADirectoryError):
-                os.stat(place.path)
+                status = os.stat(place.path)
                 copies[source] = {
                     "path": place.path,
+                    "inode": f"{status.st_dev}:{status.st_ino}",
+                    "is_outdated": os.path.exists(f"{place.marks}/{OUTDATED}"),
                     "is_empty": is_empty(place.path),
                     "tokens": [path.rpartition(MARK)[2] for path in _marks(place)],
                     **(_measure(place.path, _WALK_SECONDS / len(sources)) if measure else {}),
@@ -270,15 +281,29 @@ def mark(sources: Mapping[str, Mapping[str, str]], token: str) -> None:
     for source, labels in sources.items():
         folder = create(source, labels).marks
         os.makedirs(folder, exist_ok=True)
+        remove(f"{folder}/{OUTDATED}")
         with open(f"{folder}/{MARK}{token}", "wb") as file:
             subprocess.run(["sync", file.name, folder], check=True)
 
 
 def unmark(sources: Sequence[str]) -> None:
-    """Record that these copies are outdated."""
+    """Forget what is known about these copies, because their files are replaced."""
     for source in sources:
-        for path in _marks(locate(source)):
+        place = locate(source)
+        for path in _marks(place):
             os.remove(path)
+        if place.marks:
+            remove(f"{place.marks}/{OUTDATED}")
+
+
+def mark_outdated(sources: Sequence[str]) -> None:
+    """Record that another node's copies have replaced these."""
+    unmark(sources)
+    for source in sources:
+        folder = locate(source).marks
+        if folder:
+            os.makedirs(folder, exist_ok=True)
+            open(f"{folder}/{OUTDATED}", "wb").close()
 
 
 def _mounted_path(mount: Mapping[str, Any]) -> str:

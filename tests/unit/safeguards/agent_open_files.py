@@ -1,0 +1,7 @@
+"""Simulate ``provision.agent.open_files``. Containers hold files open, as databases do."""
+
+
+def held(lab, machine, container, targets):
+    if "CLOSES_FILES" in machine.containers[container].environment:
+        return []
+    return [f"{target}/lock" for target in targets]
