@@ -35,6 +35,7 @@ class Stack:
         confidential: the values and files that others must not see.
         readings: both readings of the files, if earlier releases read them differently.
         inactive: the services that the files have only for other profiles.
+        files: the names of its Compose files, which are the same in every checkout.
     """
 
     name: str
@@ -50,6 +51,7 @@ class Stack:
     confidential: Confidential = field(default_factory=Confidential, repr=False, compare=False)
     readings: Readings | None = field(default=None, repr=False, compare=False)
     inactive: Sequence[str] = field(default=(), repr=False, compare=False)
+    files: Sequence[str] = field(default=(), repr=False, compare=False)
 
     def data(self) -> dict[str, Any]:
         """Return the stack as JSON-compatible data."""

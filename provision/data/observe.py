@@ -5,9 +5,10 @@ from __future__ import annotations
 import copy
 import posixpath
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import PurePosixPath
 
 from provision.access import homes
@@ -16,16 +17,27 @@ from provision.access.view import ClusterView, Node
 from provision.agent.data import STACK_FOLDERS
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.survey.stored import ANONYMOUS
+from provision.cluster.connections.engines import engine_of
 from provision.cluster.operation import Operation
 from provision.data.inventory.mounts import can_be_saved
 from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts, included_targets, source_of
 from provision.errors import ProvisionError
-from provision.stacks.observe import read_container
-from provision.stacks.planning.volumes import holds_data, kept_name
+from provision.stacks.observe import has_files, read_container
+from provision.stacks.planning.volumes import holds_data, is_above_data, kept_name
 from provision.stacks.releases import Releases
 from provision.stacks.snapshot import Container, Mount
-from provision.stacks.specs import is_within, mounts, put_mount, stack_of
-from provision.stacks.steps.data import KeepVolume
+from provision.stacks.specs import (
+    SCRATCH,
+    Row,
+    is_external,
+    is_within,
+    mounts,
+    named_volumes,
+    put_mount,
+    stack_of,
+    with_mounts,
+)
+from provision.stacks.steps.data import KeepOptions, KeepVolume
 
 
 def observe_swarm(operation: Operation) -> Snapshot:
@@ -52,11 +64,13 @@ def observe(operation: Operation) -> Snapshot:
     for spec in (*swarm.specs.values(), *swarm.earlier):
         known |= {mount.source for mount in declared_mounts(spec) if "{{" not in mount.source}
     containers, volumes, copies = list[Container](), {}, dict[str, Mapping[str, homes.Copy]]()
+    engine_volumes = {}
 
     def ask(node: Node) -> None:
         with suppress(ProvisionError):  # no sudo
             engine = view.engine(node, "list its containers and volumes")
             rows = engine.get("/volumes").get("Volumes") or ()
+            engine_volumes[node.name] = {row["Name"]: row for row in rows}
             names = {row["Name"]: source_of(row["Name"], row.get("Options")) for row in rows}
             volumes[node.name] = {names[row["Name"]]: row.get("Labels") or {} for row in rows}
             own = [
@@ -74,7 +88,10 @@ def observe(operation: Operation) -> Snapshot:
     view.ask_each(view.nodes, ask)
     containers.sort(key=lambda container: (container.name, container.node))
     copies = {node: copies[node] for node in swarm.nodes if node in copies}
-    return _with_names(replace(swarm, containers=containers, volumes=volumes, copies=copies))
+    snapshot = replace(
+        swarm, containers=containers, volumes=volumes, copies=copies, engine_volumes=engine_volumes
+    )
+    return _with_real_options(_with_names(snapshot, partial(_image_fills, operation)))
 
 
 def _stack_folders(view: ClusterView, node: Node, known: Collection[str]) -> Iterator[str]:
@@ -90,7 +107,48 @@ def _stack_folders(view: ClusterView, node: Node, known: Collection[str]) -> Ite
             yield path
 
 
-def _with_names(snapshot: Snapshot) -> Snapshot:
+def _image_fills(operation: Operation, container: Container, target: str) -> bool:
+    with suppress(ProvisionError):
+        engine = engine_of(operation.cluster, container.node)
+        return bool(has_files(engine, container.image_id, target))
+    return False
+
+
+def _with_real_options(snapshot: Snapshot) -> Snapshot:
+    """Show each service with the options that its volumes have, which Docker never changes."""
+    specs, steps = dict(snapshot.specs), {name: list(own) for name, own in snapshot.unnamed.items()}
+    for name, spec in snapshot.specs.items():
+        nodes = {c.node for c in snapshot.containers if c.service == name and c.is_running}
+        if name in snapshot.layout.records and homes.has_home(spec):
+            nodes = {snapshot.layout.records[name].node}
+        corrections = list(_real_mounts(snapshot, spec, nodes))
+        if corrections:
+            specs[name] = with_mounts(copy.deepcopy(dict(spec)), [s.mount for s in corrections])
+            steps.setdefault(name, []).extend(corrections)
+    if specs == snapshot.specs:
+        return snapshot
+    return replace(snapshot, layout=snapshot.layout.with_specs(specs), unnamed=steps)
+
+
+def _real_mounts(snapshot: Snapshot, spec: Row, nodes: Collection[str]) -> Iterator[KeepOptions]:
+    """Yield a step for each volume that leads elsewhere than a service says, on all its nodes."""
+    for mount in (mount for mount in named_volumes(spec) if not is_external(mount)):
+        name = mount["Source"]
+        sources = {snapshot.volume_source(node, name) for node in nodes}
+        if len(sources) != 1 or None in sources:
+            continue
+        if sources == {homes.declared_source(mount)} and name not in homes.kept_sources(spec):
+            continue
+        row = snapshot.engine_volumes[min(nodes)][name]
+        options = {**mount["VolumeOptions"]}
+        options.pop("DriverConfig", None)
+        if row.get("Options") or row["Driver"] != "local":
+            options["DriverConfig"] = {"Name": row["Driver"], "Options": row.get("Options") or {}}
+        real = {**mount, "VolumeOptions": options}
+        yield KeepOptions(min(nodes), name, name, {}, mount["Target"], real)
+
+
+def _with_names(snapshot: Snapshot, image_fills: Callable[[Container, str], bool]) -> Snapshot:
     """Show the anonymous volumes that hold the data of single replicas as named ones."""
     specs = {name: copy.deepcopy(dict(spec)) for name, spec in snapshot.specs.items()}
     copies = {node: dict(own) for node, own in snapshot.copies.items()}
@@ -107,8 +165,11 @@ def _with_names(snapshot: Snapshot) -> Snapshot:
             not ANONYMOUS.fullmatch(mount.source)
             or mounts(spec).get(mount.target, {}).get("Source")
             or homes.setting(spec, homes.SETTING) == homes.DISPOSABLE
-            or not (is_wanted or holds_data(spec, mount.target))
         ):
+            return mount
+        is_above = is_above_data(spec, mount.target) and not SCRATCH.fullmatch(mount.target)
+        is_data = is_wanted or holds_data(spec, mount.target)
+        if not (is_data or (is_above and not image_fills(container, mount.target))):
             return mount
         name, files = kept_name(spec["Name"], mount.target), mount.source
         is_taken = any(m.source == name for s in specs.values() for m in declared_mounts(s))

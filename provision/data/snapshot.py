@@ -36,7 +36,9 @@ class Snapshot:
         images: by reference, and then by node.
         registries: ``public`` or ``private`` for each reference whose registry answers.
         unnamed: by service, the anonymous volumes with data. All other fields already show them
-            under the names that they get before their task stops.
+            under the names that they get before their task stops. So it is with the volumes whose
+            options differ from those in the service.
+        engine_volumes: the Engines' rows, by node and then by name.
     """
 
     layout: Layout
@@ -52,6 +54,7 @@ class Snapshot:
     images: Mapping[str, Mapping[str, Image]] = field(default_factory=dict)
     registries: Mapping[str, str] = field(default_factory=dict)
     unnamed: Mapping[str, Sequence[KeepVolume]] = field(default_factory=dict)
+    engine_volumes: Mapping[str, Mapping[str, Row]] = field(default_factory=dict)
 
     @property
     def specs(self) -> Mapping[str, Row]:
@@ -95,6 +98,11 @@ class Snapshot:
         declared = (homes.data_of(spec, disposable=True) for spec in self.specs.values())
         present = self.volumes.get(node, {}).get(source, {})
         return next((data[source] for data in declared if data.get(source)), present)
+
+    def volume_source(self, node: str, name: str) -> str | None:
+        """Return where a node's volume has its files, or None if the node lacks it."""
+        row = self.engine_volumes.get(node, {}).get(name)
+        return homes.volume_source(name, row["Driver"], row.get("Options")) if row else None
 
     def contains(self, node: str, outer: str, inner: str) -> bool:
         """Return whether a source is another one or a part of it, by its name or through a link."""

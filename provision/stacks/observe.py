@@ -11,8 +11,9 @@ from http.client import HTTPException
 from typing import Any
 
 from provision.access import homes
+from provision.access.usage import Usage
 from provision.access.view import NoAnswer, Node
-from provision.agent import data
+from provision.agent import data, open_files
 from provision.agent.data import STACK_FOLDERS
 from provision.agent.docker.images import find_image
 from provision.agent.docker.networks import swarm_networks
@@ -39,6 +40,7 @@ from provision.stacks.request import Request
 from provision.stacks.snapshot import (
     AskFiles,
     AskImage,
+    AskOpenFiles,
     AskRegistry,
     Container,
     Mount,
@@ -66,6 +68,7 @@ def observe_swarm(nodes: Nodes) -> Snapshot:
 def observe(nodes: Nodes, swarm: Snapshot, request: Request) -> Snapshot:
     """Add what the nodes have of the running and of the requested services."""
     snapshot, stack = _with_containers(nodes, swarm), request.stack
+    snapshot = replace(snapshot, volumes=nodes.ask_engines(_volumes))
     names = {image_of(spec) for spec in (*stack.services, *swarm.running.values())}
     images = images_on_nodes(nodes, {*map(full_name, names), *nodes.builds})
     versions = {
@@ -117,6 +120,10 @@ def _with_containers(nodes: Nodes, swarm: Snapshot) -> Snapshot:
     )
 
 
+def _volumes(engine: Engine) -> dict[str, Row]:
+    return {row["Name"]: row for row in engine.get("/volumes").get("Volumes") or ()}
+
+
 def read_container(node: str, row: Row, source: Callable[[str], str] = str) -> Container:
     """Read a row of ``/containers/json``. ``source`` translates each volume's name and path."""
     labels = row.get("Labels") or {}
@@ -149,12 +156,17 @@ def _copies(nodes: Nodes, snapshot: Snapshot, request: Request) -> homes.Copies:
     used = {
         s for n in snapshot.running for c in snapshot.containers_of(n) for s in c.sources.values()
     }
-    lists = nodes.ask_engines(lambda engine: engine.get("/volumes").get("Volumes") or ()).values()
-    own |= {r["Name"] for rows in lists for r in rows if r["Name"].startswith(f"{nodes.stack}_")}
-    has_mounts = bool(own or used) or any(map(mounts, specs))
+    named = {mount.get("Source") for spec in specs for mount in mounts(spec).values()}
+    for volumes in snapshot.volumes.values():
+        own |= {name for name in volumes if name.startswith(f"{nodes.stack}_")}
+        for row in (row for name, row in volumes.items() if name in named):
+            own.add(homes.volume_source(row["Name"], row["Driver"], row.get("Options")))
+    own.discard("")
+    has_mounts = bool(own or used) or any(map(mounts, specs)) or nodes.stack in snapshot.usage
     if not has_mounts:
         return {}
     recorded = {source for home in layout.records.values() for source in home.data}
+    recorded |= {*snapshot.usage.get(nodes.stack, Usage(nodes.stack)).nodes}
     sources = filter(may_hold_data, own | used | recorded)
     # A new service may need a home although none of these exists, so the nodes are always asked.
     copies = homes.find_copies(nodes.view, {*sources, stack_folder(nodes.stack, ".")})
@@ -210,13 +222,24 @@ def answer(nodes: Nodes, questions: Iterable[Question], *, may_pull: bool) -> di
                 return question, find_or_pull(nodes, image, node if may_pull else "")
             case AskFiles(image, folder):
                 engine = engine_with(nodes, image)
-                return question, engine and _has_files(engine, image, folder)
+                return question, engine and has_files(engine, image, folder)
+            case AskOpenFiles():
+                return question, _open_files(nodes, question)
 
     with ThreadPool(8) as pool:
         return dict(pool.map(ask, questions))
 
 
-def _has_files(engine: Engine, image: str, folder: str) -> bool | None:
+def _open_files(nodes: Nodes, question: AskOpenFiles) -> list[str] | None:
+    node, action = nodes.cluster.node(question.node), "list the open files of a container"
+    with suppress(ProvisionError):  # no sudo
+        return nodes.view.call(
+            node, open_files.held, question.container, question.targets, action=action
+        )
+    return None
+
+
+def has_files(engine: Engine, image: str, folder: str) -> bool | None:
     """Look into an image, through a container that never starts. Hidden files do not count."""
     body = {"Image": image, "Entrypoint": ["none"], "NetworkDisabled": True}
     with suppress(ModuleFailed, OSError, HTTPException, tarfile.TarError):

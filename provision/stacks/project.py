@@ -193,7 +193,8 @@ def _read(
             _skip_unbuilt(services, mistakes, build=build)
             inactive = [f"{name}_{key}" for key in declared if key not in services.names()]
             stack = stack_of(name, document, mistakes)
-            stack = replace(stack, dependencies=dependencies, inactive=inactive)
+            names = [os.path.relpath(file) for file in files.compose]
+            stack = replace(stack, dependencies=dependencies, inactive=inactive, files=names)
             for spec in stack.services:
                 with mistakes.collect():
                     check_service(services.section(spec["Name"].removeprefix(f"{name}_")), spec)

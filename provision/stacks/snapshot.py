@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from provision.access.homes import Copies, Layout
+from provision.access.homes import Copies, Layout, data_of, has_home
 from provision.access.swarm import container_of
+from provision.access.usage import Usage, read_usage
 from provision.agent.docker.service_state import Health, assess
 from provision.compose.conflicts import SwarmObjects
 from provision.stacks.releases import Releases
-from provision.stacks.specs import Row, Spec, stack_of, unplaced, with_names
+from provision.stacks.specs import Row, Spec, is_within, stack_of, unplaced, usual_path, with_names
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +88,16 @@ class AskFiles:
     folder: str
 
 
-Question = AskRegistry | AskImage | AskFiles
+@dataclass(frozen=True, slots=True)
+class AskOpenFiles:
+    """Which files does a container hold open in some mounts? The answer is a list, or None."""
+
+    node: str
+    container: str
+    targets: tuple[str, ...]
+
+
+Question = AskRegistry | AskImage | AskFiles | AskOpenFiles
 
 
 @dataclass(frozen=True)
@@ -102,6 +112,7 @@ class Snapshot:
         stopped: the services whose tasks exited with 0 only because they were told to.
         mtu: for new overlay networks, or 0 for Docker's default.
         answers: facts that are slow to get, so they are observed only if a planner asks.
+        volumes: the Engines' rows, by node and then by name.
     """
 
     stack: str
@@ -120,6 +131,7 @@ class Snapshot:
     without_ipvs: Sequence[str] = ()
     mtu: int = 0
     answers: Mapping[Question, Any] = field(default_factory=dict)
+    volumes: Mapping[str, Mapping[str, Row]] = field(default_factory=dict)
 
     @cached_property
     def services(self) -> dict[str, Row]:
@@ -141,6 +153,10 @@ class Snapshot:
     @cached_property
     def releases(self) -> Releases:
         return Releases(self.objects.configs, self.stack)
+
+    @cached_property
+    def usage(self) -> dict[str, Usage]:
+        return read_usage(self.objects.configs)
 
     def tasks_of(self, service: str) -> list[Row]:
         """Return the tasks of a service of any stack, the latest first."""
@@ -170,3 +186,48 @@ class Snapshot:
     def holders(self, source: str) -> list[str]:
         """Return the nodes on which a volume or path has files."""
         return [n for n, own in self.copies.items() if source in own and not own[source].is_empty]
+
+    def has_files(self, node: str, source: str) -> bool:
+        return node in self.holders(source)
+
+    def contains(self, outer: str, inner: str) -> bool:
+        """Return whether a source is another one or a part of it, under whatever name."""
+        if not (outer and inner):
+            return False
+        if is_within(usual_path(inner), usual_path(outer)):
+            return True
+        pairs = ((own.get(inner), own.get(outer)) for own in self.copies.values())
+        return any(
+            first.is_local and second.is_local and is_within(first.path, second.path)
+            for first, second in pairs
+            if first and second and first.path and second.path
+        )
+
+    def overlapping(self, sources: Iterable[str], others: Iterable[str]) -> list[str]:
+        """Return the sources that share files with any of the others."""
+        others = list(others)
+        return sorted(
+            source
+            for source in sources
+            if any(self.contains(source, other) or self.contains(other, source) for other in others)
+        )
+
+    def nodes_of(self, service: str) -> set[str]:
+        """Return the nodes on which Swarm lists a container of a service, running or not."""
+        identities = {task["NodeID"] for task in self.tasks_of(service) if container_of(task)}
+        return {name for name, row in self.layout.entries if row["ID"] in identities}
+
+    def silent_holders(self, source: str) -> list[str]:
+        """Return the silent nodes on which a service is known to have written to a source."""
+        if not self.silent:
+            return []
+        records = self.layout.records.values()
+        nodes = {home.node for home in records if self.overlapping([source], home.data)}
+        for usage in self.usage.values():
+            for other, used in usage.nodes.items():
+                if usual_path(other) == usual_path(source):
+                    nodes.update(used)
+        for name, spec in self.layout.specs.items():
+            if not has_home(spec) and source in data_of(spec):
+                nodes |= self.nodes_of(name)
+        return sorted(nodes.intersection(self.silent))

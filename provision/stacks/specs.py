@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import copy
 import posixpath
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from provision.access import homes
 from provision.agent.data import STACK_FOLDERS
 from provision.agent.docker.registries import split_name
 from provision.agent.docker.stack_specs import STACK_LABEL, Changes, differences
+from provision.agent.survey.stored import DEFAULT_ROOT
 from provision.cluster.placement.rules import unpinned
 from provision.compose.names import PREDEFINED_NETWORKS
 
@@ -19,6 +21,10 @@ Row = Mapping[str, Any]
 
 STOPPED = "provision.stopped"
 """The label of a service that a deployment has stopped in order to start it with other data."""
+
+
+SCRATCH = re.compile(r"/(var/)?(tmp|run)(/.*)?|.*/node_modules")
+"""Matches the targets at which an anonymous volume never counts as data."""
 
 
 def container(spec: Row) -> Spec:
@@ -47,9 +53,38 @@ def mounts(spec: Row) -> dict[str, Spec]:
     return {posixpath.normpath(m["Target"]): m for m in container(spec).get("Mounts") or ()}
 
 
+def named_volumes(spec: Row) -> list[Spec]:
+    """Return the mounts of the volumes that have the same name for all tasks."""
+    volumes = (mount for mount in mounts(spec).values() if mount["Type"] == "volume")
+    return [mount for mount in volumes if mount.get("Source") and "{{" not in mount["Source"]]
+
+
+def is_external(mount: Row) -> bool:
+    """Return whether a mount expects its volume to exist, and says nothing about its options."""
+    options = mount.get("VolumeOptions") or {}
+    return not (options.get("DriverConfig") or STACK_LABEL in (options.get("Labels") or {}))
+
+
+def is_disposable(spec: Row, target: str) -> bool:
+    """Return whether a service, or its volume at a target, has the label for disposable data."""
+    options = mounts(spec).get(target, {}).get("VolumeOptions") or {}
+    labels = options.get("Labels") or {}
+    return homes.DISPOSABLE in (homes.setting(spec, homes.SETTING), labels.get(homes.SETTING))
+
+
 def put_mount(spec: Spec, target: str, mount: Spec) -> None:
     merged = mounts(spec) | {target: mount}
     container(spec)["Mounts"] = sorted(merged.values(), key=lambda row: str(row["Target"]))
+
+
+def with_mounts(spec: Spec, replacements: Collection[Spec]) -> Spec:
+    """Give a service mounts that say where their volumes really are, and return it."""
+    for mount in replacements:
+        put_mount(spec, mount["Target"], mount)
+    names = {mount["Source"] for mount in replacements}
+    kept = homes.kept_sources(spec)
+    homes.keep_sources(spec, {name: kept[name] for name in kept.keys() - names})
+    return spec
 
 
 def binds(spec: Row) -> list[Spec]:
@@ -70,6 +105,11 @@ def ports(spec: Row) -> list[Spec]:
 def is_within(path: str, folder: str) -> bool:
     """Return whether a path or volume is another one, or a part of it."""
     return f"{path}/".startswith(f"{folder.rstrip('/')}/")
+
+
+def usual_path(source: str) -> str:
+    """Return a path, or the folder in which an Engine with default settings keeps a volume."""
+    return source if source.startswith("/") else f"{DEFAULT_ROOT}/volumes/{source}/_data"
 
 
 def overlapping(sources: Iterable[str], others: Iterable[str]) -> list[str]:

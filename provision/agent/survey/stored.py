@@ -22,6 +22,7 @@ _SYSTEM_PATH = re.compile(
     r"/(dev|proc|run|sys|lib|var/(log|run|lib/docker)|usr/(s?bin|lib|share))(/.*)?"
     r"|/(etc(/(localtime|timezone|hostname|hosts|resolv\.conf|machine-id))?|tmp)?/?"
 )
+_DATA_IN_SYSTEM_PATH = re.compile(r"/var/lib/docker/volumes/.+|(/var)?/run/(media|mnt)(/.*)?")
 _OF_THE_MACHINE = re.compile(
     r"""/(root | home(/[^/]+)? | usr(/local(/s?bin)?)? | var(/(lib|cache|spool|tmp))?)
     | /etc/ssl(/certs(/ca-certificates\.crt)?)?
@@ -81,7 +82,7 @@ def read(disk: Disk) -> Dict[str, Any]:
 
 def may_hold_data(path: str) -> bool:
     """Return whether a mounted path may hold a user's data, unlike a socket or /proc."""
-    return not _SYSTEM_PATH.fullmatch(path)
+    return bool(_DATA_IN_SYSTEM_PATH.fullmatch(path)) or not _SYSTEM_PATH.fullmatch(path)
 
 
 def is_of_the_host(path: str) -> bool:

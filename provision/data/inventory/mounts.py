@@ -118,7 +118,8 @@ def _decide_local(
     if is_included or any(home.node == node for home in owners):
         return Result.SAVED, ""
     advice, is_written = f"the label {INCLUDE} includes it", any(use.writes for use in services)
-    if is_of_the_host(source) and is_written and may_hold_data(source):
+    may_be_data = may_hold_data(source) or (source.startswith("/usr/share/") and not copy.is_empty)
+    if is_of_the_host(source) and is_written and may_be_data:
         return Result.UNPROTECTED, f"it also has files of the host's own system; {advice}"
     if is_of_the_host(source):
         return Result.SKIPPED, "the host's own system"
@@ -130,7 +131,8 @@ def _decide_local(
         return Result.UNPROTECTED, f"read-only and larger than 1 GiB; {advice}"
     if services:
         return Result.SAVED, READ_ONLY
-    if not uses and (home := next((home for home in owners if home.token), None)):
+    # Any other copy may be the real data, as on a node that was down when the home was chosen.
+    if not uses and copy.is_outdated and (home := next((h for h in owners if h.token), None)):
         return Result.OUTDATED, f"the home is {home.node}"
     specs = (*snapshot.specs.values(), *snapshot.earlier)
     if (

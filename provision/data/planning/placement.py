@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from provision.access import homes
 from provision.access.homes import Home
 from provision.agent.docker.service_state import is_job
+from provision.agent.survey.stored import ANONYMOUS
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.cluster.placement import rules
@@ -16,10 +17,20 @@ from provision.cluster.survey.changes import Effect
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.contents import kind_of
 from provision.data.snapshot import Snapshot, declared_mounts
+from provision.data.steps.looking import LookAgain
 from provision.data.steps.placing import Follow, SetHomes, Start, Stop, Switch, Tie
 from provision.data.steps.waiting import AwaitServices
 from provision.errors import UsageError
-from provision.stacks.specs import Row, image_of, is_within
+from provision.stacks.specs import (
+    SCRATCH,
+    Row,
+    image_of,
+    is_disposable,
+    is_within,
+    mounts,
+    named_volumes,
+)
+from provision.terminal import clean
 
 
 @dataclass(frozen=True)
@@ -146,6 +157,11 @@ class Group:
             if home.node == node and snapshot.overlap(node, home.data, self.sources):
                 return f"has data of service {home.service} under the same name"
         for spec in specs:
+            for mount in named_volumes(spec):
+                wanted = homes.declared_source(mount)
+                present = snapshot.volume_source(node, mount["Source"])
+                if wanted.startswith("/") and present not in (None, wanted):
+                    return f"has a volume {mount['Source']} that does not lead to {wanted}"
             for source in homes.read_only(spec):
                 is_lacking = (
                     snapshot.copy(node, source).is_empty > snapshot.copy(self.node, source).is_empty
@@ -299,14 +315,43 @@ def around(
     replaced = {c.id: c.name for c in users if c.service in services}
     pinned = {name: sum(counts.values()) for name, counts in tie.replicas.items()}
     awaiting = AwaitServices(services, replaced, pinned, wait or DRAIN_TIMEOUT)
+    discarded = dict(_discarded(snapshot, services))
+    named = {(node, source) for node, own in sources.items() for source in own} | discarded.keys()
+    looking = LookAgain(snapshot, services, switched, named)
+    stopping = Stop(
+        [home.service for home in members],
+        sorted(writers),
+        sources,
+        expected=changes,
+        notes=sorted(set(discarded.values())),
+    )
     return [
         *([tie] if tie.homes or tie.replicas or tie.volumes else []),
         *([Follow(following, members[0].service)] if following else []),
-        Stop([home.service for home in members], sorted(writers), sources, expected=changes),
+        stopping,
         *steps,
         Start([home for home in new if home.service in specs] or new),
-        *([awaiting] if services and (wait or tie.replicas) else []),
+        *([awaiting, looking] if services and (wait or tie.replicas) else []),
     ]
+
+
+def _discarded(
+    snapshot: Snapshot, services: Collection[str]
+) -> Iterator[tuple[tuple[str, str], str]]:
+    """Yield the node and name of each anonymous volume whose files end with a task, and a note."""
+    for task in (c for c in snapshot.containers if c.is_running and c.service in services):
+        spec = snapshot.specs[task.service]
+        for target, source in task.sources.items():
+            is_anonymous = ANONYMOUS.fullmatch(source) and not mounts(spec).get(target, {}).get(
+                "Source"
+            )
+            is_data = not (SCRATCH.fullmatch(target) or is_disposable(spec, target))
+            if is_anonymous and is_data and not snapshot.copy(task.node, source).is_empty:
+                note = (
+                    f"warning: the files that service {task.service} has in {target} are lost with "
+                    "its present tasks, because that is an anonymous volume"
+                )
+                yield (task.node, source), clean(note)
 
 
 def _other_writers(

@@ -24,8 +24,8 @@ from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, set_labels, update
 from provision.cluster.survey.changes import Effect
 from provision.data.contents import Backup, Part
-from provision.stacks.specs import Spec, put_mount
-from provision.stacks.steps.data import KeepVolume
+from provision.stacks.specs import Spec, with_mounts
+from provision.stacks.steps.data import KeepOptions, KeepVolume
 from provision.terminal import clean
 
 Labels = Mapping[str, Mapping[str, str]]
@@ -105,7 +105,7 @@ class Tie(Action[Operation]):
 
     def effects(self) -> Sequence[Effect]:
         return [
-            Effect("keep", "volume", step.name, step.node, f"so far anonymous, at {step.target}")
+            Effect("keep", "volume", step.name, step.node, _why_kept(step))
             for steps in self.volumes.values()
             for step in steps
         ]
@@ -123,15 +123,15 @@ class Tie(Action[Operation]):
             add_mounts(Homes.read(view).engine, service, [step.mount for step in steps])
 
 
+def _why_kept(step: KeepVolume) -> str:
+    if isinstance(step, KeepOptions):
+        return f"with the options that it has there, at {step.target}"
+    return f"so far anonymous, at {step.target}"
+
+
 def add_mounts(engine: Engine, service: str, mounts: Sequence[Spec]) -> None:
-    """Give a service, and the version that Swarm rolls back to, names for anonymous volumes."""
-
-    def mounted(spec: Spec) -> Spec:
-        for mount in mounts:
-            put_mount(spec, mount["Target"], mount)
-        return spec
-
-    amend(engine, service, mounted)
+    """Give a service, and its version for a rollback, mounts that say where its files are."""
+    amend(engine, service, partial(with_mounts, replacements=mounts))
 
 
 @dataclass(frozen=True)
@@ -207,7 +207,8 @@ class SetHomes(Action[Operation]):
         ]
         journal.MOVE.write(store, list(map(asdict, homes)))
         for node, sources in self.outdated.items():
-            view.call(operation.cluster.node(node), data.unmark, sources, action="unmark its copy")
+            target = operation.cluster.node(node)
+            view.call(target, data.mark_outdated, sources, action="unmark its copy")
 
 
 @dataclass(frozen=True)

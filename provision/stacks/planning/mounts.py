@@ -60,6 +60,8 @@ class Mounts:
             for spec in plan.snapshot.running.values()
             for s in homes.data_of(spec, disposable=True)
         }
+        if usage := plan.snapshot.usage.get(plan.snapshot.stack):
+            self._data.update(usage.nodes)
         self._secrets: set[PurePosixPath] = set()
         self.seeds: dict[str, str] = {}
 

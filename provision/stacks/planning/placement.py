@@ -31,6 +31,7 @@ from provision.cluster.placement.rules import allowed, at_home, candidates
 from provision.errors import UsageError
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.volume_options import missing_externals
 from provision.stacks.planning.volumes import kept_volumes
 from provision.stacks.specs import STOPPED, binds, changes, container, is_within, overlapping, ports
 from provision.stacks.steps.data import CloseHome, CreateFolder, SetHome
@@ -83,6 +84,14 @@ def keeps_data(wanted: Spec, running: Spec | None) -> bool:
     return data_of(wanted).keys() <= data_of(running).keys()
 
 
+def _why_one_per_node(spec: Spec) -> str:
+    """Return the setting that keeps a service's replicas from sharing one node, or ""."""
+    count = replicas(spec) or 0
+    if ((spec["TaskTemplate"].get("Placement") or {}).get("MaxReplicas") or count) < count:
+        return "max_replicas_per_node"
+    return "a port in mode host" if any(p["PublishMode"] == "host" for p in ports(spec)) else ""
+
+
 def _unclear(service: str, copies: Copies, reason: str) -> UsageError:
     return UsageError(
         f"nothing was changed, because {reason}, and these copies may be outdated:"
@@ -105,6 +114,7 @@ class Placement:
         renamed: the former names of services.
 
     Attributes:
+        nodes: where the next tasks of each service can start.
         staying: the nodes of running services whose homes the user has yet to choose.
         moving: the running services whose new homes are on other nodes.
         advice: how to end the wait of the first service that cannot run at its home.
@@ -113,8 +123,9 @@ class Placement:
     def __init__(self, plan: Plan, copies: Copies, renamed: Mapping[str, str]) -> None:
         self._plan, self._snapshot, self._layout = plan, plan.snapshot, plan.snapshot.layout
         self._copies, self._renamed = copies, renamed
+        self._deployed: Collection[str] = ()
         self._chosen: dict[str, Home] = {}
-        self._nodes: dict[str, list[str]] = {}
+        self.nodes: dict[str, list[str]] = {}
         self._waiting: dict[str, str] = {}
         self.new_homes: list[SetHome] = []
         self.closures: list[CloseHome] = []
@@ -129,6 +140,7 @@ class Placement:
             is_new = self._former(spec) not in self._layout.records
             return is_new, not needs_home(spec), len(allowed(self._layout, spec))
 
+        self._deployed = {*specs, *self._renamed.values()}
         # Services that share new data follow the one that has the fewest choices.
         for spec in sorted(specs.values(), key=freedom):
             if self._may_have_home(spec) and (home := self._home(spec)):
@@ -149,7 +161,7 @@ class Placement:
             user = re.fullmatch(r"(\d+)(?::(\d+))?", container(spec).get("User", ""))
             owner = (int(user[1]), int(user[2] or 0)) if user else None
             for path in (m["Source"] for m in binds(spec) if is_within(m["Source"], STACK_FOLDERS)):
-                for node in self._nodes[name] if not overlapping([path], lost) else ():
+                for node in self.nodes[name] if not overlapping([path], lost) else ():
                     if path not in self._snapshot.paths.get(node, [path]):
                         steps.setdefault(
                             (node, path), CreateFolder(node, path, seeds.get(path, ""), owner)
@@ -169,6 +181,8 @@ class Placement:
         old, data = self._layout.specs.get(self._former(spec)), data_of(spec)
         if replicas(spec) is None or not data:
             return False
+        if (replicas(spec) or 0) > 1 and _why_one_per_node(spec) and self._has_no_files(data):
+            return False
         if old and not has_home(old) and replicas(old) != 1 and data.keys() <= data_of(old).keys():
             return needs_home(spec) and (
                 replicas(spec) == 1 or replicas(old) is None or STOPPED in old["Labels"]
@@ -183,7 +197,19 @@ class Placement:
             beside = self._copies.get(self._snapshot.last_node(old["Name"]), {})
             is_placed |= has_home(old) or bool(overlapping(data, data_of(old)))
             is_placed |= replicas(old) == 1 and bool(data.keys() & beside.keys())
+        elif not _why_one_per_node(spec):  # Its data may have belonged to another name.
+            own = f"{self._snapshot.stack}_"
+            is_placed |= any(home.service.startswith(own) for home in self._homes_of(list(data)))
         return needs_home(spec) or is_placed or bool(kept_volumes(spec))
+
+    def _has_no_files(self, data: Collection[str]) -> bool:
+        """Return whether all nodes say that some volumes and absolute paths are empty."""
+        if any(is_within(source, STACK_FOLDERS) for source in data):
+            return False
+        if dict(self._layout.entries).keys() - self._copies.keys():
+            return False
+        copies = (own.get(source) for own in self._copies.values() for source in data)
+        return all(copy.is_empty for copy in copies if copy)
 
     def _check_replicas(self, spec: Spec, home: Home) -> None:
         if (count := replicas(spec) or 0) < 2:
@@ -191,9 +217,7 @@ class Placement:
         data = ", ".join(home.data)
         text = f"the {count} replicas of service {home.service} stay with {data} on {home.node}"
         way = f"add the label `{SETTING}: {DISPOSABLE}` to spread them without the data"
-        limit = (spec["TaskTemplate"].get("Placement") or {}).get("MaxReplicas") or count
-        if limit < count or any(port["PublishMode"] == "host" for port in ports(spec)):
-            cause = "max_replicas_per_node" if limit < count else "a port in mode host"
+        if cause := _why_one_per_node(spec):
             raise UsageError(
                 f"nothing was changed, because {text}, which {cause} does not allow",
                 hint=f"keep one replica, or {way}",
@@ -204,14 +228,15 @@ class Placement:
         """Tie a service to its home, or else to that of the data which it uses."""
         name, own = spec["Name"], self._chosen.get(spec["Name"])
         if name in self.staying:
-            self._nodes[name] = [self.staying[name]]
+            self.nodes[name] = [self.staying[name]]
             return self.pinned(spec)
         used = [*read_only(spec), *data_of(spec)]
-        writers = [home for home in self._chosen.values() if overlapping(home.data, used)]
+        writers = [h for h in self._chosen.values() if self._snapshot.overlapping(h.data, used)]
         nodes = [own.node] if own else allowed(self._layout, spec)
-        leader = next((home for home in writers if home.node in nodes), None)
+        leaders = [*writers, *self._other_leaders(spec)]
+        leader = next((home for home in leaders if home.node in nodes), None)
         if self._is_settled_job(spec):  # Any update would run it again.
-            self._nodes[name] = []
+            self.nodes[name] = []
             return self._snapshot.running[name]
         if leader and not own and self._may_follow(spec, leader):
             spec, nodes = deepcopy(spec), [leader.node]
@@ -235,8 +260,21 @@ class Placement:
                     f"service {name} loses its home, and can start without {', '.join(left)} "
                     f"on {node}"
                 )
-        self._nodes[name] = nodes
+        self.nodes[name] = nodes
         return at_home(spec) if own else spec
+
+    def _other_leaders(self, spec: Spec) -> list[Home]:
+        """Return the homes from other files and stacks whose data a service uses."""
+        snapshot, used = self._snapshot, [*read_only(spec), *data_of(spec)]
+        last = snapshot.last_node(self._former(spec))
+        return [
+            home
+            for home in self._layout.records.values()
+            if home.service not in self._deployed and last in ("", home.node)
+            if any(snapshot.contains(data, source) for data in home.data for source in used)
+            if home.node in dict(self._layout.labeled(home.service))
+            if home.node in snapshot.silent or home.is_on(home.node, self._copies)
+        ]
 
     def _is_settled_job(self, spec: Spec) -> bool:
         """Return whether a job is unchanged, and runs or has finished."""
@@ -278,6 +316,7 @@ class Placement:
         elif not (node := self._first_node(spec, data, copies, permitted)):
             return None
         for source in data if node in copies else ():
+            self._check_silent(spec, source, node)
             self._check_elsewhere(spec, source, node, copies)
         if name in self._layout.specs and self._snapshot.last_node(name) not in ("", node):
             self.moving.append(name)
@@ -317,6 +356,44 @@ class Placement:
                 CloseHome(name, node, row["ID"]) for node, row in layout.labeled(name)
             ]
         return is_intact
+
+    def _check_silent(self, spec: Spec, source: str, node: str) -> None:
+        """Refuse a home for data that is new to a service, and that a silent node has."""
+        snapshot, name = self._snapshot, spec["Name"]
+        holders = snapshot.silent_holders(source)
+        if source in missing_externals(snapshot, spec):
+            holders = holders or list(snapshot.silent)
+        holders = [other for other in holders if other in allowed(self._layout, spec)]
+        running = self._layout.specs.get(self._former(spec))
+        is_in_use = running and snapshot.overlapping([source], data_of(running, disposable=True))
+        record = self._layout.records.get(name)
+        is_reserved = record and not record.data
+        is_settled = any(home.node == node for home in self._homes_of([source]))
+        if not holders or is_in_use or is_reserved or is_settled:
+            return
+        way = f"; to start without that data, run `provision cluster home {name} --node NODE` first"
+        raise UsageError(
+            f"nothing was changed, because the data of service {name} in {source} may be on "
+            f"{', '.join(holders)}, which does not answer",
+            hint="run `provision status` to repair that node, and deploy again"
+            + ("" if running else way),
+        )
+
+    def _homes_of(self, data: Sequence[str]) -> list[Home]:
+        """Return the homes that have all of some data, under whatever service's name."""
+        snapshot, in_use = self._snapshot, self._layout.in_use()
+        removed = [
+            home
+            for home in self._layout.records.values()
+            if home.service not in self._layout.specs and home.token
+            if home.is_on(home.node, self._copies)
+            if any(snapshot.has_files(home.node, source) for source in home.data)
+        ]
+        return [
+            home
+            for home in (*self._chosen.values(), *in_use, *removed)
+            if all(any(snapshot.contains(own, source) for own in home.data) for source in data)
+        ]
 
     def _check_elsewhere(self, spec: Spec, source: str, node: str, copies: Copies) -> None:
         """Refuse or name a source whose files are not on the node that a service gets."""
@@ -391,13 +468,8 @@ class Placement:
             return last
         running = homes.specs.get(self._former(spec))
         is_new_data = not (running and overlapping(data, data_of(running, disposable=True)))
-        for other in [*self._chosen.values(), *homes.in_use()]:
-            # Its home settles which copy is the right one.
-            if (
-                (not last or is_new_data)
-                and other.node in permitted
-                and set(data) <= set(other.data)
-            ):
+        for other in self._homes_of(data) if is_new_data or not last else ():
+            if other.node in permitted:  # Its home settles which copy is the right one.
                 return other.node
         old = None if name in homes.specs else homes.records.get(name)
         if (

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -19,6 +20,7 @@ class Plan:
         questions: facts that the snapshot lacks. The plan is valid only without any.
         diff: the settings that change, by service.
         can_roll_back: a failure should point to the last good release.
+        left_behind: the nodes and sources whose files a note says that tasks may no longer see.
     """
 
     snapshot: Snapshot = field(repr=False)
@@ -28,6 +30,7 @@ class Plan:
     questions: set[Question] = field(default_factory=set)
     diff: dict[str, Changes] = field(default_factory=dict, repr=False)
     can_roll_back: bool = False
+    left_behind: set[tuple[str, str]] = field(default_factory=set)
 
     @property
     def actions(self) -> list[str]:
@@ -46,6 +49,11 @@ class Plan:
 
     def warn(self, text: str) -> None:
         self.say(f"warning: {text}")
+
+    def leave(self, source: str, nodes: Iterable[str], line: str) -> None:
+        """Tell the user of files that tasks will not see, so that the final look expects it."""
+        self.left_behind.update((node, source) for node in nodes)
+        self.say(line)
 
     def warn_of_image(self, text: str) -> None:
         if text not in self.image_warnings:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
 
 from provision.access.homes import constraints, replicas
 from provision.agent.docker.registries import registry_of
@@ -11,7 +12,7 @@ from provision.agent.docker.service_state import is_job, needed_retry
 from provision.agent.docker.stack_specs import mode_conflict
 from provision.cluster.placement.rules import at_home
 from provision.errors import TaskFailed
-from provision.stacks.planning import objects, volumes, writers
+from provision.stacks.planning import left_behind, objects, usage, volume_options, volumes, writers
 from provision.stacks.planning.fitting import warn_of_new_addresses
 from provision.stacks.planning.images import Images, written_name
 from provision.stacks.planning.placement import Placement
@@ -31,6 +32,7 @@ from provision.stacks.specs import (
 )
 from provision.stacks.steps import Step
 from provision.stacks.steps.history import Amend
+from provision.stacks.steps.looking import LookAgain
 from provision.stacks.steps.objects import PutService, Remove, SendLogin
 from provision.stacks.steps.waiting import AwaitHealth, AwaitPorts, Fail
 
@@ -78,10 +80,12 @@ class Rollout:
         self._current = dict(plan.snapshot.running)
         """The services as they are after the steps so far."""
         self._restarted: set[str] = set()
+        self._disturbed: set[str] = set()
+        """The services that lose tasks, or get new ones."""
         orphans = [
             n for n in self._current if n not in self._specs and (n in leaving or n not in named)
         ]
-        self._renamed = writers.renames(plan.snapshot, self._specs, orphans, leaving)
+        self._renamed = writers.renames(plan, self._specs, orphans, leaving, request.stack.files)
         self.leaving = sorted({*leaving, *self._renamed.values()})
         self._previous: dict[str, tuple[str, str]] = {}
         """The plain and the exact name of the images that services stop running."""
@@ -100,13 +104,20 @@ class Rollout:
         kept = self._keep_volumes()
         if plan.questions:  # The data of the services is not known yet.
             return []
+        for name, spec in self._specs.items():
+            volume_options.keep_options(plan, spec, self._renamed.get(name, name))
+            volume_options.warn_of_missing_externals(plan, spec)
         placement = Placement(plan, kept.copies(), self._renamed)
         self._specs = placement.place(self._specs)
         staying = {name: spec for name, spec in self._current.items() if name not in self.leaving}
-        writers.name_unused_data(plan, staying | self._specs, self._renamed)
+        after = staying | self._specs
+        left_behind.name_unused_data(plan, after, self._renamed)
+        rescued = {step.anonymous: step.name for own in kept.moves.values() for step in own}
+        outcome = left_behind.Outcome(after, self._renamed, placement.nodes, rescued)
 
         steps: list[Step] = [
-            *self._images.deliveries([*self._specs.values(), *self._pin_previous()])
+            *self._images.deliveries([*self._specs.values(), *self._pin_previous()]),
+            *usage.record(snapshot, outcome, stack.files),
         ]
         moved = [(self._renamed.get(n, n), s.mount) for n, own in kept.moves.items() for s in own]
         steps += (
@@ -127,6 +138,7 @@ class Rollout:
         for name in self.leaving:
             steps += self._remove(name)
         warn_of_new_addresses(plan, stack, self._specs, self._restarted)
+        left_behind.name_unseen_files(plan, replace(outcome, restarted=self._disturbed))
         if self._request.options.detach or not self._specs:
             return steps
         if text := placement.why_waiting(self._specs):
@@ -144,6 +156,7 @@ class Rollout:
         return [
             *steps,
             self._await(self._specs, is_unproven),
+            *([LookAgain(snapshot, plan.left_behind)] if plan.diff and snapshot.copies else []),
             *[AwaitPorts(serving, on_host=on_host)] * bool(serving),
         ]
 
@@ -263,9 +276,18 @@ class Rollout:
         diff[name] = changes(self._snapshot.running[name], spec) or {"state": (problem, "started")}
         if is_forced or replaces_tasks(paths):
             self._restarted.add(name)
+        if name in self._restarted or problem or self._changes_tasks(old, spec, paths):
+            self._disturbed.add(name)
         # A new container already is a new task, and the old version's tasks may still run.
         is_forced &= not any(".ContainerSpec." in path for path in paths)
         return self._put("Updated" if paths else "Retried", spec, is_forced=is_forced)
+
+    def _changes_tasks(self, old: Row, spec: Row, paths: Collection[str]) -> bool:
+        """Return whether an update that keeps running tasks can end some, or replace ended ones."""
+        if is_job(spec) or (replicas(spec) or 0) < (replicas(old) or 0):
+            return True
+        is_rescheduled = any(path.startswith(("Mode.", "TaskTemplate.")) for path in paths)
+        return is_rescheduled and not self._snapshot.health(spec["Name"]).running
 
     def _put(self, verb: str, spec: Spec, *, is_forced: bool = False, reason: str = "") -> Step:
         self._current[spec["Name"]] = spec
@@ -277,6 +299,7 @@ class Rollout:
         if STOPPED in spec["Labels"] or is_job(spec):
             return
         spec["Labels"][STOPPED] = "true"
+        self._disturbed.add(name)
         if replicas(spec) is None:
             placement = spec["TaskTemplate"].setdefault("Placement", {})
             placement["Constraints"] = [*constraints(spec), f"node.labels.{STOPPED}==true"]

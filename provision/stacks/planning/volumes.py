@@ -9,15 +9,14 @@ from itertools import count
 
 from provision.access import homes
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.survey.stored import may_hold_data
 from provision.errors import UsageError
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.images import Images
 from provision.stacks.planning.plan import Plan
 from provision.stacks.snapshot import AskFiles
-from provision.stacks.specs import Row, Spec, is_within, mounts, put_mount
+from provision.stacks.specs import SCRATCH, Row, Spec, is_disposable, is_within, mounts, put_mount
 from provision.stacks.steps.data import KeepVolume
-
-_SCRATCH = re.compile(r"/(var/)?(tmp|run)(/.*)?|.*/node_modules")
 
 
 def _suffix(target: str) -> str:
@@ -44,6 +43,21 @@ def _is_below_data(spec: Row, target: str) -> bool:
     ) != homes.DISPOSABLE
 
 
+def is_above_data(spec: Row, target: str) -> bool:
+    """Return whether a service writes to a volume or folder inside an unmounted path.
+
+    Its user means to keep the image's data, which may lie beside that mount.
+    """
+    own = mounts(spec)
+    return target not in own and any(
+        is_within(inner, target)
+        and mount["Type"] != "tmpfs"
+        and may_hold_data(mount.get("Source") or "anonymous")
+        and not (mount.get("ReadOnly") or SCRATCH.fullmatch(inner) or is_disposable(spec, inner))
+        for inner, mount in own.items()
+    )
+
+
 def kept_name(service: str, target: str) -> str:
     return f"{service}{_suffix(target)}"
 
@@ -51,13 +65,13 @@ def kept_name(service: str, target: str) -> str:
 def holds_data(spec: Row, target: str) -> bool:
     """Return whether the next update of a running service would keep an anonymous volume."""
     is_declared = target in mounts(spec) and is_carried_over(spec)
-    return not _SCRATCH.fullmatch(target) and (is_declared or _is_below_data(spec, target))
+    return not SCRATCH.fullmatch(target) and (is_declared or _is_below_data(spec, target))
 
 
 def _is_abandoned(old: Row, new: Row, target: str) -> bool:
     """Return whether an anonymous volume may hold data that a new mount, or none, leaves behind."""
     mount = mounts(new).get(target)
-    if _SCRATCH.fullmatch(target) or (mount and is_anonymous(mount)):
+    if SCRATCH.fullmatch(target) or (mount and is_anonymous(mount)):
         return False
     # Until its first update, nobody may have read the note about an image's other volumes.
     is_unwarned = is_carried_over(old) and not is_carried_over(new) and homes.replicas(old) == 1
@@ -68,7 +82,8 @@ def inherit(spec: Spec, old: Row) -> None:
     """Give a service the volumes that it has, or that it had under its former name."""
     for target, mount in sorted(kept_volumes(old).items()):
         own = mounts(spec).get(target)
-        if is_anonymous(own) if own else _is_below_data(spec, target):
+        is_with_data = _is_below_data(spec, target) or is_above_data(spec, target)
+        if is_anonymous(own) if own else is_with_data:
             put_mount(spec, target, mount)
 
 
@@ -125,13 +140,16 @@ class Volumes:
         own = mounts(spec)
         has_data = any(not m.get("ReadOnly") and m["Type"] != "tmpfs" for m in own.values())
         image = self._images.details(spec, pulls=True) if has_data else None
-        yield from (
-            v
-            for v in (image.volumes if image else ())
-            if _is_below_data(spec, v) and not _SCRATCH.fullmatch(v)
-        )
+        for target in image.volumes if image else ():
+            if SCRATCH.fullmatch(target):
+                continue
+            # Above a mount, an image's own files are its program, which each update has to renew.
+            if _is_below_data(spec, target) or (
+                is_above_data(spec, target) and not self._image_fills(spec, target)
+            ):
+                yield target
         for target, mount in own.items():
-            if not is_anonymous(mount) or _SCRATCH.fullmatch(target):
+            if not is_anonymous(mount) or SCRATCH.fullmatch(target):
                 continue
             # An image that declares a volume expects its files to change there.
             may_fill = (
@@ -139,13 +157,16 @@ class Volumes:
                 and target not in image.volumes
                 and not mount.get("VolumeOptions", {}).get("NoCopy")
             )
-            if not (may_fill and self._plan.ask(AskFiles(self._images.present_name(spec), target))):
+            if not (may_fill and self._image_fills(spec, target)):
                 yield target
             elif is_new:
                 self._plan.say(
                     f"note: each task of service {spec['Name']} gets {target} from its image; if "
                     "that is data, give the volume a name"
                 )
+
+    def _image_fills(self, spec: Row, target: str) -> bool:
+        return bool(self._plan.ask(AskFiles(self._images.present_name(spec), target)))
 
     def _recorded(self, service: str, target: str) -> str:
         """Return the volume that a service's home has for a target, or ""."""
@@ -218,9 +239,11 @@ class Volumes:
                     yield KeepVolume(task.node, source, mount["Source"], labels, target)
                 elif _is_abandoned(old, spec, target):
                     spare = f"{name}-{source[:8]}{_suffix(target)}"
-                    self._plan.warn(
-                        f"the files in {target} of service {name} stay behind in volume {spare} "
-                        f"on {task.node}"
+                    self._plan.leave(
+                        source,
+                        [task.node],
+                        f"warning: the files in {target} of service {name} stay behind in volume "
+                        f"{spare} on {task.node}",
                     )
                     yield KeepVolume(
                         task.node, source, spare, {STACK_LABEL: snapshot.stack}, target

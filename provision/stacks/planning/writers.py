@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping, Sequence
 
 from provision.access import homes
 from provision.agent.survey.stored import may_hold_data
@@ -10,18 +10,17 @@ from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
 from provision.stacks.planning.plan import Plan
 from provision.stacks.planning.volumes import is_anonymous, kept_volumes
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import AskOpenFiles, Snapshot
 from provision.stacks.specs import (
     Row,
     changes,
-    file_targets,
+    container,
     image_of,
-    is_within,
     mounts,
-    overlapping,
     repository,
 )
 from provision.stacks.steps.data import AwaitStop
+from provision.terminal import clean
 
 _SHARE = f"add the label `{homes.SETTING}: {homes.SHARED}` to the service if both may write"
 
@@ -63,27 +62,86 @@ def _is_shared(spec: Row) -> bool:
     return homes.setting(spec, homes.SETTING) == homes.SHARED
 
 
-def _places(snapshot: Snapshot, spec: Row) -> set[str]:
+def places(snapshot: Snapshot, spec: Row) -> set[str]:
+    """Return the nodes on which a running service can have tasks."""
     if homes.has_home(spec):
         return {snapshot.layout.records[spec["Name"]].node}
     return set(allowed(snapshot.layout, spec))
 
 
+def _runs_same_command(first: Row, second: Row) -> bool:
+    commands = [
+        (container(spec).get("Command") or [], container(spec).get("Args") or [])
+        for spec in (first, second)
+    ]
+    return _has_same_image(first, second) and commands[0] == commands[1]
+
+
+def _common_data(snapshot: Snapshot, new: Row, old: Row) -> list[str]:
+    return snapshot.overlapping(written(new), written(old))
+
+
+def _open_files(plan: Plan, old: Row, data: Collection[str]) -> list[str] | None:
+    """Return the files that a service holds open in some data, or None if that is unknown."""
+    snapshot = plan.snapshot
+    paths: list[str] = []
+    if homes.replicas(old) != 0 and snapshot.last_node(old["Name"]) in snapshot.silent:
+        return None
+    for task in (task for task in snapshot.containers_of(old["Name"]) if task.is_running):
+        targets = tuple(t for t, s in task.sources.items() if snapshot.overlapping([s], data))
+        answer = plan.ask(AskOpenFiles(task.node, task.id, targets)) if targets else []
+        if answer is None:
+            return None
+        paths += answer
+    return sorted(set(paths))
+
+
+def _is_edited_name(plan: Plan, new: Row, old: Row, files: Sequence[str]) -> bool:
+    """Return whether the files that deployed a service now have it under another name."""
+    usage = plan.snapshot.usage.get(plan.snapshot.stack)
+    earlier = usage.files.get(old["Name"], files) if usage else files
+    environments = [sorted(container(spec).get("Env") or ()) for spec in (new, old)]
+    return list(earlier) == list(files) and environments[0] == environments[1]
+
+
+def _must_replace(plan: Plan, new: Row, old: Row, files: Sequence[str]) -> bool:
+    """Return whether a new service replaces one that the user has not asked to remove.
+
+    A web server and its worker often share an image and a volume, so these prove nothing.
+    """
+    if not _runs_same_command(new, old):
+        return False
+    if _is_edited_name(plan, new, old, files):
+        return True
+    common = _common_data(plan.snapshot, new, old)
+    return bool(common and _open_files(plan, old, common))
+
+
 def renames(
-    snapshot: Snapshot, specs: Mapping[str, Row], orphans: Collection[str], leaving: Collection[str]
+    plan: Plan,
+    specs: Mapping[str, Row],
+    orphans: Collection[str],
+    leaving: Collection[str],
+    files: Sequence[str],
 ) -> dict[str, str]:
     """Return the former name of each new service that continues one which the files lack.
+
+    Parameters:
+        files: the names of the Compose files.
 
     Raises:
         UsageError: it is unclear whose anonymous volumes a service gets.
     """
+    snapshot = plan.snapshot
 
     def likeness(new: Row, old: Row) -> tuple[int, ...]:
         same, is_twin = _targets(new) & _targets(old), _has_same_image(new, old)
         named = sum(bool(source) for _, source in same)
-        # Another program on the same data may be a companion from another file, such as a backup.
-        is_ending = old["Name"] in leaving or homes.replicas(old) == 0
-        if not ((named and is_ending) or (is_twin and (same or written(new) & written(old)))):
+        is_leaving = old["Name"] in leaving
+        has_its_data = is_twin and bool(same or _common_data(snapshot, new, old))
+        if not (has_its_data or (named and is_leaving)):
+            return ()
+        if not (is_leaving or _must_replace(plan, new, old, files)):
             return ()
         return named, is_twin, len(same), -len(changes(old, new))
 
@@ -133,22 +191,21 @@ def in_the_way(
     snapshot, name, result = plan.snapshot, spec["Name"], []
     gained = _gained(snapshot, spec)
     for other, old in snapshot.layout.specs.items() if gained else ():
-        common = overlapping(gained, written(old))
+        common = snapshot.overlapping(gained, written(old))
         if other == name or not common or homes.replicas(old) == 0:
             continue
         new = specs.get(other)
-        if other in leaving or (
-            new and (homes.replicas(new) == 0 or overlapping(common, written(new)) != common)
-        ):
+        gives_it_up = new and (
+            homes.replicas(new) == 0 or snapshot.overlapping(common, written(new)) != common
+        )
+        if other in leaving or gives_it_up:
             _require_answer(snapshot, other, common)
             result.append(other)
         elif not (new or other in named or _is_shared(spec) or _is_shared(old)):
-            _refuse_second_writer(plan, spec, old, common)
-    for container in (c for c in snapshot.containers if c.is_running and not c.service):
-        if common := sorted(gained & {*container.sources.values()}):
-            plan.warn(
-                f"container {container.name} on {container.node} also writes to {', '.join(common)}"
-            )
+            _check_second_writer(plan, spec, old, common)
+    for plain in (c for c in snapshot.containers if c.is_running and not c.service):
+        if common := sorted(gained & {*plain.sources.values()}):
+            plan.warn(f"container {plain.name} on {plain.node} also writes to {', '.join(common)}")
     return result
 
 
@@ -161,33 +218,34 @@ def _require_answer(snapshot: Snapshot, service: str, data: list[str]) -> None:
         )
 
 
-def _refuse_second_writer(plan: Plan, spec: Row, old: Row, common: list[str]) -> None:
+def _check_second_writer(plan: Plan, spec: Row, old: Row, common: list[str]) -> None:
+    """Refuse a service beside a database that the files do not name, or else warn."""
     snapshot, other = plan.snapshot, old["Name"]
-    is_own, is_local = (
-        other in snapshot.running,
-        set(common) <= homes.data_of(spec, disposable=True).keys(),
-    )
-    if is_local and not _places(snapshot, old) & set(allowed(snapshot.layout, spec)):
+    is_own = other in snapshot.running
+    is_local = set(common) <= homes.data_of(spec, disposable=True).keys()
+    if is_local and not places(snapshot, old) & set(allowed(snapshot.layout, spec)):
         return
     if is_own and snapshot.health(other).is_done:
         return
     text = f"service {spec['Name']} would write to {', '.join(common)} beside service {other}"
+    # A tool with its own image and target, such as a backup, belongs beside a database.
+    is_twin = _has_same_image(spec, old)
+    has_its_target = any(source for _, source in _targets(spec) & _targets(old))
     if is_own:
-        raise UsageError(
-            f"nothing was changed, because {text}, which is not in the files",
-            hint=f"keep {other} in the files, or add --prune to replace it; or {_SHARE}",
-        )
-    # Stacks share data on purpose, but the same server on the same data is a renamed stack.
-    if (
-        _has_same_image(spec, old)
-        and homes.replicas(old) == 1
-        and any(s for _, s in _targets(spec) & _targets(old))
-    ):
-        raise UsageError(
-            f"nothing was changed, because {text}, which runs the same image",
-            hint=f"run `provision docker service scale {other}=0` first, or {_SHARE}",
-        )
-    plan.warn(text.replace("would write", "writes"))
+        may_continue = is_twin or has_its_target
+        text += ", which is not in the files"
+        way = f"keep {other} in the files, or add --prune to replace it; or {_SHARE}"
+    else:  # The same server on the same data may belong to a renamed stack.
+        may_continue = is_twin and has_its_target and homes.replicas(old) == 1
+        way = f"run `provision docker service scale {other}=0` first, or {_SHARE}"
+    paths = _open_files(plan, old, common) if may_continue else []
+    if paths:
+        reason = f"{other} has files open there, such as {clean(paths[0])}"
+        raise UsageError(f"nothing was changed, because {text}, and {reason}", hint=way)
+    if paths is None and not plan.questions and _runs_same_command(spec, old):
+        reason = "its node does not tell whether it has files open there"
+        raise UsageError(f"nothing was changed, because {text}, and {reason}", hint=way)
+    plan.warn(text.replace("would write", "writes") + (f"; {way}" if may_continue else ""))
 
 
 def handover(
@@ -202,71 +260,15 @@ def handover(
         gone, updated: services that earlier steps stop, and that they update to other data.
     """
     data, stopping = written(spec), {}
-    for container in snapshot.containers:
-        sources = filter(may_hold_data, container.sources.values())
-        if container.is_running and container.service and overlapping(data, sources):
-            tasks = snapshot.tasks_of(container.service)
-            task = next((t for t in tasks if container.name.endswith(t["ID"])), None)
+    for writer in snapshot.containers:
+        sources = filter(may_hold_data, writer.sources.values())
+        if writer.is_running and writer.service and snapshot.overlapping(data, sources):
+            tasks = snapshot.tasks_of(writer.service)
+            task = next((t for t in tasks if writer.name.endswith(t["ID"])), None)
             if (
-                container.service in updated
+                writer.service in updated
                 or not tasks
                 or (task and task["DesiredState"] in ("shutdown", "remove"))
             ):
-                stopping[container.id] = container.service
+                stopping[writer.id] = writer.service
     return [AwaitStop(gone, stopping, snapshot.engines, timeout)] if gone or stopping else []
-
-
-def name_unused_data(plan: Plan, after: Mapping[str, Row], renamed: Mapping[str, str]) -> None:
-    """Warn of the data that services no longer see. ``after`` has all of the stack's services."""
-    snapshot = plan.snapshot
-    used = {
-        source for spec in after.values() for source in (*written(spec), *homes.read_only(spec))
-    }
-    successors = {old: new for new, old in renamed.items()}
-    for name, old in snapshot.running.items():
-        for source in homes.data_of(old):
-            nodes = snapshot.holders(source) or sorted(
-                _places(snapshot, old) - snapshot.copies.keys()
-            )
-            if nodes and not any(is_within(source, other) for other in used):
-                plan.say(
-                    f"{'warning' if after else 'note'}: {source} of service {name} stays behind on "
-                    f"{', '.join(nodes)}, and no service of the stack uses it"
-                )
-        if new := after.get(successors.get(name, name)):
-            for text in _displaced(snapshot, old, new, used):
-                plan.warn(f"service {new['Name']} {text}")
-    for spec in after.values() if not snapshot.running else ():
-        _name_other_stack(plan, spec)
-
-
-def _displaced(snapshot: Snapshot, old: Row, new: Row, used: Collection[str]) -> Iterator[str]:
-    before, now = mounts(old), mounts(new)
-    added = {*now, *file_targets(new)} - {*before, *file_targets(old), *kept_volumes(new)}
-    for target, mount in before.items():
-        source = mount.get("Source", "")
-        if source not in homes.data_of(old) or source not in used or not snapshot.holders(source):
-            continue
-        if now.get(target, {}).get("Source") != source:
-            yield f"no longer has {source} at {target}"
-        elif hidden := sorted(path for path in added if is_within(path, target)):
-            yield f"no longer sees what {source} has at {', '.join(hidden)}"
-
-
-def _name_other_stack(plan: Plan, spec: Row) -> None:
-    """Name the data that a new stack's service has under another stack's name."""
-    snapshot = plan.snapshot
-    key = spec["Name"].removeprefix(snapshot.stack)
-    for service, home in snapshot.layout.records.items():
-        other = service.removesuffix(key)
-        for source in homes.data_of(spec) if other not in (service, snapshot.stack) else ():
-            twin = (
-                source.replace(f"/{snapshot.stack}/", f"/{other}/", 1)
-                if source[0] == "/"
-                else other + source.removeprefix(snapshot.stack)
-            )
-            if twin in home.data and snapshot.holders(twin) and not snapshot.holders(source):
-                plan.say(
-                    f"note: service {spec['Name']} starts with an empty {source}; the data of "
-                    f"{service} stays in {twin} on {home.node}"
-                )

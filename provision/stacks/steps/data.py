@@ -104,6 +104,17 @@ class KeepVolume(Step):
 
 
 @dataclass(frozen=True)
+class KeepOptions(KeepVolume):
+    """Stands for a volume that keeps its name, and whose mount gets the volume's real options."""
+
+    real_mount: Spec
+
+    @property
+    def mount(self) -> Spec:
+        return self.real_mount
+
+
+@dataclass(frozen=True)
 class SetHome(Step):
     """Record a service's home, and tie the service to it.
 

@@ -172,6 +172,7 @@ def test_retention_keeps_the_files_of_a_former_replica_even_on_a_silent_node(lab
     lab.run("cluster home shop_db --node 2")
     lab.deploy(db=DB | {"deploy": {"replicas": 1}})
     assert [task.machine for task in lab.running()] == [lab[2]]
+    lab[3].write("var/lib/docker/volumes/data/provision-outdated", "")
     for answers in (True, False):
         lab[3].answers = answers
         assert [last, back_up(lab, "--keep-last 1")[0]] == list(listed(lab))

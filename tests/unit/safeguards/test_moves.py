@@ -72,7 +72,7 @@ def test_data_that_other_containers_write_to_is_not_touched(shop, node):
 
 @pytest.mark.parametrize(
     ("step", "home"),
-    [(" pack", 2), (" unpack", 2), ("'switch'", 2), ("'mark'", 2), ("'unmark'", 3)],
+    [(" pack", 2), (" unpack", 2), ("'switch'", 2), ("'mark'", 2), ("'mark_outdated'", 3)],
 )
 def test_after_a_failed_move_the_service_runs_with_all_its_data(shop, step, home):
     with shop.at(step):
@@ -80,7 +80,7 @@ def test_after_a_failed_move_the_service_runs_with_all_its_data(shop, step, home
     assert shop.place("shop_db") == home
 
 
-@pytest.mark.parametrize(("step", "home"), [(" unpack", 2), ("'unmark'", 3)])
+@pytest.mark.parametrize(("step", "home"), [(" unpack", 2), ("'mark_outdated'", 3)])
 def test_the_next_command_ends_an_interrupted_move(shop, step, home):
     def disconnect():
         shop[1].answers = shop[3].answers = False

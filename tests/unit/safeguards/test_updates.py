@@ -65,8 +65,8 @@ def test_two_services_swap_their_data_without_sharing_it(lab):
 
 def test_a_writer_that_the_files_do_not_name_is_refused_or_named(shop):
     tool = {"image": "tool:1", "volumes": ["data:/backup"]}
-    shop.refuse(shop.compose(tool=tool), "not in the files")
-    shop.refuse(shop.compose("renamed", db=DB), "runs the same image")
+    shop.refuse(shop.compose(tool=tool | {"volumes": ["data:/data"]}), "not in the files")
+    shop.refuse(shop.compose("renamed", db=DB), "has files open")
     assert "beside service shop_db" in shop.deploy("backups", tool=tool)
     shop.deploy(db=DB | {"profiles": ["off"]}, worker=DB)
     assert shop.place("shop_db") == shop.place("shop_worker") == shop.place("backups_tool")
@@ -274,7 +274,7 @@ def test_an_anonymous_volume_outlasts_its_service_and_overwrites_nothing(lab, is
 
 
 def test_a_volume_that_the_image_fills_is_new_for_each_task(lab, monkeypatch):
-    monkeypatch.setattr("provision.stacks.observe._has_files", lambda *a: a[-1] == "/vendor")
+    monkeypatch.setattr("provision.stacks.observe.has_files", lambda *a: a[-1] == "/vendor")
     lab.push("db:1", "first")
     output = lab.deploy(db=DB | {"volumes": ["/vendor", "/data"]})
     assert "gets /vendor from its image" in output

@@ -1,0 +1,49 @@
+"""Read and write what the deployments of a stack know beyond its services and homes.
+
+The record is a label of a config that outlasts the stack, as its volumes do.
+docs/reference/formats.md describes it.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field
+from typing import Any
+
+FORMAT = 1
+RECORD = "provision.usage"
+
+
+@dataclass(frozen=True, slots=True)
+class Usage:
+    """What a stack has used.
+
+    Parameters:
+        nodes: for each volume or path of a service without a home, the nodes that may have files.
+        files: for each service with data, the Compose files that deployed it last.
+    """
+
+    stack: str
+    nodes: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    files: Mapping[str, Sequence[str]] = field(default_factory=dict)
+
+    @property
+    def config_name(self) -> str:
+        return f"provision-usage-{hashlib.sha256(self.stack.encode()).hexdigest()[:16]}"
+
+    @property
+    def labels(self) -> dict[str, str]:
+        return {RECORD: json.dumps({"format": FORMAT, **asdict(self)}, sort_keys=True)}
+
+
+def read_usage(configs: Iterable[Mapping[str, Any]]) -> dict[str, Usage]:
+    """Return the records among a swarm's configs, by stack."""
+    records = {}
+    for row in configs:
+        with suppress(ValueError, LookupError, TypeError):
+            fields = json.loads(row["Spec"]["Labels"][RECORD])
+            records[fields["stack"]] = Usage(fields["stack"], fields["nodes"], fields["files"])
+    return records

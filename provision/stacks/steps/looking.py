@@ -1,0 +1,104 @@
+"""The steps with which a deployment remembers, and finally checks, where its data is."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, field
+
+from provision.access import homes
+from provision.access.usage import Usage
+from provision.agent.docker.stack_parts import remove
+from provision.cluster.placement.updates import update
+from provision.stacks import final_look
+from provision.stacks.final_look import Sight
+from provision.stacks.nodes import Nodes
+from provision.stacks.observe import read_container
+from provision.stacks.snapshot import Snapshot
+from provision.stacks.specs import Row, stack_of
+from provision.stacks.steps import Step
+
+
+@dataclass(frozen=True)
+class RecordUsage(Step):
+    """Store a stack's ``Usage``, or remove its record if it is empty."""
+
+    usage: Usage
+    reports_itself = True
+
+    def describe(self) -> str:
+        return ""
+
+    def run(self, nodes: Nodes) -> None:
+        usage, engine = self.usage, nodes.manager
+        name, labels = usage.config_name, usage.labels
+        if not (usage.nodes or usage.files):
+            remove(engine, "configs", name)
+        elif engine.get("/configs", {"filters": {"name": [name]}}):
+            update(engine, "configs", name, lambda spec: {**spec, "Labels": labels})
+        else:
+            text = f"What stack {usage.stack} has used is in this config's label."
+            data = base64.b64encode(text.encode()).decode()
+            engine.post("/configs/create", {"Name": name, "Labels": labels, "Data": data})
+
+
+@dataclass(frozen=True)
+class LookAgain(Step):
+    """Fail if the stack's tasks no longer see files that the plan has not named.
+
+    Parameters:
+        named: the nodes and sources that the plan has named.
+    """
+
+    before: Snapshot = field(repr=False)
+    named: Collection[tuple[str, str]]
+    reports_itself = True
+
+    def describe(self) -> str:
+        return ""
+
+    def run(self, nodes: Nodes) -> None:
+        snapshot = self.before
+        earlier = [c for name in snapshot.running for c in snapshot.containers_of(name)]
+        before = Sight(earlier, snapshot.copies, _specs(snapshot.objects.services, nodes.stack))
+        after = _look(nodes)
+        for node in sorted(
+            {c.node for c in earlier} & (before.copies.keys() - after.copies.keys())
+        ):
+            nodes.progress(f"warning: cannot check the data on {node}, which no longer answers")
+        names = {*before.specs, *after.specs}
+        changed = {name for name in names if _tasks(before, name) != _tasks(after, name)}
+        holders = {
+            source: snapshot.silent_holders(source)
+            for source in final_look.sources_of(after.containers)
+        }
+        unseen = [
+            *final_look.abandoned(before, after, changed),
+            *final_look.out_of_reach(before, after, changed, holders),
+        ]
+        final_look.require_none(
+            [files for files in unseen if (files.node, files.source) not in self.named],
+            "copy them to a safe place, or mount them again, before you deploy anything else",
+        )
+
+
+def _tasks(sight: Sight, service: str) -> tuple[Row, Row] | None:
+    """Return the settings that decide about a service's tasks."""
+    spec = sight.specs.get(service)
+    return (spec["TaskTemplate"], spec["Mode"]) if spec else None
+
+
+def _specs(services: Iterable[Row], stack: str) -> dict[str, Row]:
+    return {row["Spec"]["Name"]: row["Spec"] for row in services if stack_of(row["Spec"]) == stack}
+
+
+def _look(nodes: Nodes) -> Sight:
+    specs = _specs(nodes.manager.get("/services"), nodes.stack)
+    rows = nodes.ask_engines(lambda engine: engine.get("/containers/json", {"all": True}))
+    containers = [read_container(node, row) for node, own in rows.items() for row in own]
+    staying = final_look.without_leaving(containers, nodes.manager.get("/tasks"))
+    own = [container for container in staying if container.service in specs]
+    # The last path makes a node without any data answer too.
+    sources = {*final_look.sources_of(own), "/.none"}
+    copies = homes.find_copies(nodes.view, sources, partly=True)
+    return Sight(own, {node: copies[node] for node in rows if node in copies}, specs)

@@ -1,0 +1,102 @@
+"""With one rule of a planner disabled, the final look notices the loss, and says where it is."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.unit.safeguards.lab import DB
+from tests.unit.safeguards.test_real_mounts import (
+    EDITED,
+    MOVE,
+    bound,
+    change_options_with_docker,
+    disks,
+    on,
+    put,
+)
+
+__all__ = ["disks"]
+
+
+@pytest.fixture
+def disable(monkeypatch):
+    def disable(name, replacement=lambda *_, **__: None):
+        monkeypatch.setattr(f"provision.{name}", replacement)
+
+    return disable
+
+
+def require_noticed(lab, line, place):
+    assert place in lab.run(line, 2).partition("no task sees these files")[2]
+
+
+def test_it_notices_a_move_of_the_wrong_folder(disks, disable):
+    disks.deploy(top=bound("/mnt/old"), db=DB)
+    change_options_with_docker(disks)
+    disks.write()
+    disable("data.observe._with_real_options", lambda snapshot: snapshot)
+    for machine in disks.machines.values():
+        machine.put("/mnt/new", "copied")
+    require_noticed(disks, MOVE, "/mnt/old on lab-node-1")
+
+
+def test_it_notices_a_task_that_ignores_the_moved_files(disks, disable):
+    disks.deploy(top=bound("/mnt/old"), db=DB)
+    disks[3].create_volume("data", options=bound("/mnt/new")["volumes"]["data"]["driver_opts"])
+    disable("data.planning.placement.named_volumes", lambda spec: [])
+    require_noticed(disks, MOVE, "/mnt/old on lab-node-3")
+
+
+def test_it_notices_an_empty_start_while_the_node_with_the_data_is_down(shop, disable):
+    shop.run("deploy rm shop --yes")
+    shop[2].power(on=False)
+    disable("stacks.planning.placement.Placement._check_silent")
+    disable("stacks.planning.left_behind._name_silent_holders")
+    require_noticed(shop, shop.compose(postgres=DB), "data on lab-node-2")
+
+
+def test_it_notices_a_service_without_a_home_that_leaves_its_node(lab, disable):
+    lab.deploy(db=DB | on(1))
+    lab.deploy(db=DB | on(2))
+    disable("stacks.planning.left_behind.name_unseen_files")
+    require_noticed(lab, "deploy rollback shop", "volumes/data/_data on lab-node-2")
+
+
+def test_it_notices_a_service_that_is_not_tied_to_its_home(shop, disable):
+    disable("stacks.planning.placement.at_home", dict)
+    require_noticed(shop, shop.compose(db=DB | EDITED), "volumes/data/_data on lab-node-2")
+
+
+def test_it_notices_a_switched_volume(shop, disable):
+    disable("stacks.planning.left_behind.name_unused_data")
+    disable("stacks.planning.left_behind.name_unseen_files")
+    line = shop.compose(db=DB | {"volumes": ["other:/data"]})
+    require_noticed(shop, line, "volumes/data/_data on lab-node-2")
+    assert "has no release 2" in shop.run("deploy rollback shop --to 2", 2)
+
+
+def test_it_notices_a_volume_of_the_image_whose_files_are_not_kept(lab, disable, monkeypatch):
+    lab.push("db:1", "first /var/lib/db")
+    service = DB | {"volumes": ["data:/var/lib/db/data"]}
+    with monkeypatch.context() as earlier:
+        earlier.setattr("provision.stacks.planning.volumes.is_above_data", lambda *_: False)
+        lab.deploy(db=service)
+    put(lab, "/var/lib/db")
+    disable("stacks.steps.data.KeepVolume.run")
+    require_noticed(lab, lab.compose(db=service | EDITED), "for /var/lib/db of service shop_db")
+
+
+def test_it_notices_an_anonymous_volume_that_a_move_drops(lab, disable):
+    lab.push("db:1", "first /cache")
+    lab.deploy(db=DB)
+    disable("data.planning.placement._discarded", lambda *_: ())
+    require_noticed(lab, MOVE, "until Swarm deletes that anonymous volume")
+
+
+def test_it_notices_a_folder_below_dockers_own_that_gets_no_home(lab, disable):
+    path = "/var/lib/docker/volumes/old/_data"
+    lab[2].path(path).mkdir(parents=True)
+    service = DB | {"volumes": [f"{path}:/data"]}
+    lab.deploy(db=service)
+    disable("stacks.planning.placement.at_home", dict)
+    require_noticed(lab, lab.compose(db=service | EDITED), "volumes/old/_data on lab-node-2")
