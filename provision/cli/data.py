@@ -49,7 +49,7 @@ def _keep_options(function: Callable[..., Any]) -> Callable[..., Any]:
     metavar="SECONDS",
     help="End a dump that takes longer, and save the rest. [default: no limit]",
 )
-@click.option("--init", is_flag=True, help="Create the repository again if it has vanished.")
+@click.option("--init", is_flag=True, help="Create the repository even if its disk is not mounted.")
 @common_options
 @click.pass_context
 @gated
@@ -155,6 +155,11 @@ def backups(
                 for r in rows
             ],
         )
+        if partial_ids := [row.id for row in rows if row.not_saved]:
+            settings(ctx).warn(
+                f"some data is not saved in {', '.join(partial_ids)}; add `--backup "
+                f"{partial_ids[-1]}` to see which"
+            )
 
 
 @click.command("restore")
@@ -170,10 +175,9 @@ def backups(
 @click.option(
     "--timeout",
     type=click.FloatRange(min=0),
-    default=300,
-    show_default=True,
     metavar="SECONDS",
-    help="Time for the services to start after a rebuild.",
+    help="Fail if the services do not run this long after a rebuild. [default: wait 300 s, and "
+    "only warn of those that are still starting]",
 )
 @click.option("--driver", metavar="NAME", help="Driver of the new machines. [default: as before]")
 @extra_vars_option
@@ -192,7 +196,7 @@ def restore(
     volume: str | None,
     node: str | None,
     origin: str | None,
-    timeout: float,
+    timeout: float | None,
     driver: str | None,
     extra_vars: tuple[str, ...],
     yes: bool,

@@ -210,6 +210,8 @@ def _show_moment(moment: Moment) -> None:
 
 
 def _show_report(report: Report) -> None:
+    from provision.cluster.data.last_backup import without
+
     click.echo()
     rows = []
     for measurement in report.measurements:
@@ -225,10 +227,14 @@ def _show_report(report: Report) -> None:
         click.echo(f"{mark}  {check.description}")
         for finding in check.findings:
             click.echo(f"      {finding}")
+    not_saved = getattr(report, "not_saved", ())  # Only a restore drill has it.
+    for line in not_saved:
+        click.echo(f"{click.style('warn', fg='yellow')}  not saved: {line}")
     click.echo()
     verdict = "passed" if report.passed else "failed"
     heading(
         f"drill {report.drill} on cluster {report.cluster}: {verdict} in {report.seconds:.0f} s"
+        + without(not_saved)
     )
 
 

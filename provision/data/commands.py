@@ -15,19 +15,20 @@ from provision.cluster.operation import Operation
 from provision.cluster.placement import pins, returning
 from provision.cluster.survey.changes import Effect
 from provision.data import contents, observe
-from provision.data.contents import Backup, Item, Result
+from provision.data.contents import Backup, Entry, Item, Result
 from provision.data.image_lookup import with_images, with_registries
+from provision.data.inventory import silent_nodes
 from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.planning import move
 from provision.data.planning.backup import inventory, plan_backup
 from provision.data.planning.placement import Plan
 from provision.data.planning.restore import Request, gaps, plan_restore, select
-from provision.data.restic import Repository, needs_creation
+from provision.data.restic import NoRepository, Repository, RepositoryError, needs_creation
 from provision.data.snapshot import Snapshot
 from provision.data.steps.expiry import Expire
 from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
-from provision.errors import UsageError
+from provision.errors import DataError, UsageError
 from provision.terminal import clean
 from provision.threads import ThreadPool
 
@@ -51,7 +52,7 @@ def back_up(
     read_only = {i.name for i in account(snapshot) if i.reason == READ_ONLY}
     snapshot = observe.with_copies(operation, snapshot, read_only, measure=True)
     snapshot = with_registries(operation, snapshot)
-    items = inventory(snapshot)
+    items = _without_suspicions(backup, snapshot, inventory(snapshot))
     steps = [
         *([CreateRepository(str(repository))] if is_new else []),
         *plan_backup(snapshot, items),
@@ -59,6 +60,21 @@ def back_up(
     if keep and not any(item.result is Result.MISSING for item in items):
         steps.append(Expire(keep, snapshot))
     return [step.bound(backup) for step in steps], items
+
+
+def _without_suspicions(backup: BackupRun, snapshot: Snapshot, items: list[Item]) -> list[Item]:
+    """Consult the previous backup about silent nodes, because Swarm soon forgets their tasks."""
+    if not any(silent_nodes.is_suspected(snapshot, item) for item in items):
+        return items
+    known = set[tuple[str, str]]()
+    try:
+        for row in backup.repository.snapshots(contents.BACKUP, backup.cluster_tag)[-1:]:
+            known = silent_nodes.known_data(Backup.read(backup.repository, Entry.of(row)))
+    except NoRepository:
+        pass
+    except (DataError, RepositoryError):  # Unknown is not empty.
+        return items
+    return [silent_nodes.judged(snapshot, item, known) for item in items]
 
 
 def restore(
@@ -74,8 +90,16 @@ def restore(
     snapshot = observe.with_copies(operation, snapshot, saved)
     if backup.entry.cluster_id != cluster.store.read_identity():
         operation.progress("warning: the backup is from another cluster, or from before a rebuild")
+    for line in contents.left_out(item for item in backup.items() if _concerns(item, request)):
+        operation.progress(clean(f"warning: not saved, and so not restored: {line}"))
     planner = partial(plan_restore, backup=backup, request=request)
     return _planned(operation, snapshot, planner, Effect("replace", "the", str(request)))
+
+
+def _concerns(item: Item, request: Request) -> bool:
+    is_data = item.kind in ("volume", "folder") and request.matches(item.name)
+    is_of_service = request.service in (None, *item.users)
+    return is_data and is_of_service and request.origin in (None, item.node)
 
 
 def _latest(

@@ -9,7 +9,7 @@ from __future__ import annotations
 import io
 import json
 import zipfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
 from enum import StrEnum
@@ -28,7 +28,10 @@ DUMP = "provision.dump"
 """The label of a service with a command whose output is stored too."""
 
 BACKUP, PART, COMPLETE = "provision", "provision-part", "complete"
-"""The tags of indexes, of parts, and of the indexes of backups that lack nothing."""
+"""The tags of indexes, of parts, and of the indexes of backups in which nothing is missing."""
+
+NOT_SAVED = "not-saved"
+"""The key of an index's tag with the number of items that it left out with a warning."""
 
 
 class Result(StrEnum):
@@ -60,6 +63,11 @@ class Item:
     def __str__(self) -> str:
         users = f" of {', '.join(self.users)}" if self.users else ""
         return f"{self.kind} {self.name}{users}{self.node and f' on {self.node}'}"
+
+
+def left_out(items: Iterable[Item]) -> list[str]:
+    """Return a line for each item of which a backup has warned that it is not saved."""
+    return [f"{item}: {item.reason}" for item in items if item.result == Result.UNPROTECTED]
 
 
 def kind_of(source: str) -> str:
@@ -98,6 +106,8 @@ class Entry:
 
     Parameters:
         time: when its first copy began, so it has all earlier writes. For 0.5.0, when it ended.
+        is_complete: nothing is missing. It may still have left something out, with a warning.
+        not_saved: the number of such items, or None for a backup of 0.6.0 or earlier.
     """
 
     id: str
@@ -106,6 +116,7 @@ class Entry:
     cluster_id: str
     services: Sequence[str]
     is_complete: bool
+    not_saved: int | None = None
 
     @classmethod
     def of(cls, row: Mapping[str, Any]) -> Entry:
@@ -117,6 +128,7 @@ class Entry:
             "".join(tagged(row, "cluster")),
             tagged(row, "service"),
             COMPLETE in row["tags"],
+            next(map(int, filter(str.isdecimal, tagged(row, NOT_SAVED))), None),
         )
 
     def __str__(self) -> str:
@@ -221,6 +233,15 @@ class Backup:
             manifest["parts"] = list(map(_from_format_1, manifest["parts"]))
             manifest["items"] = [item for part in manifest["parts"] for item in _items(part)]
         return cls(repository, entry, index, manifest)
+
+    def items(self) -> list[Item]:
+        return [Item(**fields) for fields in self.manifest["items"]]
+
+    def not_saved(self) -> list[str]:
+        """Return what the backup has left out, although it counts as complete."""
+        if self.manifest["format"] == 1:  # It has no record of its warnings.
+            return ["any data of global services and of several replicas: 0.5.0 did not save it"]
+        return left_out(self.items())
 
     def parts(self, kind: str = "") -> list[Part]:
         return [Part(**fields) for fields in self.manifest["parts"] if kind in ("", fields["kind"])]

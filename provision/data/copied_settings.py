@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 
 import yaml
 
 from provision.cluster.commands.throwaway import ADDRESS_VARIABLES, JOIN_KEYS
+from provision.cluster.inventories import passwords
 from provision.cluster.inventories.names import DECLARED, GENERATED
 from provision.data.saved_cluster import SavedCluster
+from provision.errors import DataError
+from provision.inventory.vault import is_encrypted
 
 _LINKS = frozenset(
     {
@@ -63,7 +67,18 @@ _FOLDERS = ("tls/", "consul/", "software/")
 
 def for_copy(saved: SavedCluster) -> tuple[dict[str, bytes], set[str]]:
     """Return the files of a copy's directory, and the names of the settings that they lack."""
-    return _edited(saved.files, _remove_links)
+    vault = passwords.current().for_vault("")
+    decrypted = {}
+    for name, content in saved.files.items():
+        if vault is not None and name.startswith(_VARIABLE_FOLDERS) and is_encrypted(content):
+            with suppress(DataError):  # Without its password, the file is omitted.
+                decrypted[name] = vault.decrypt_bytes(content)
+    files, omitted = _edited(saved.files | decrypted, _remove_links)
+    for name in decrypted.keys() & files.keys():
+        assert vault is not None
+        is_unchanged = files[name] == decrypted[name]
+        files[name] = saved.files[name] if is_unchanged else vault.encrypt(files[name]).encode()
+    return files, omitted
 
 
 def for_drill(saved: SavedCluster) -> tuple[dict[str, bytes], set[str]]:

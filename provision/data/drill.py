@@ -41,6 +41,7 @@ from provision.report.record import Measurement
 from provision.terminal import clean
 
 COMPLETE = "the backup lacks nothing"
+AS_ANNOUNCED = "the backup has all but what it reported as not saved"
 ISOLATED = "the copy reaches nothing outside it"
 RESTORED = "the cluster and its data are restored"
 HEALTHY = "the services are healthy"
@@ -55,6 +56,7 @@ class RestoreReport(Report):
         data_age: its age in seconds when the drill began.
         services: the names of the healthy services, if all are.
         ignored: the services for which the drill did not wait.
+        not_saved: what the backup has left out with a warning. The copy ran without it.
     """
 
     backup: str
@@ -62,6 +64,7 @@ class RestoreReport(Report):
     data_age: int
     services: Sequence[str]
     ignored: Sequence[str]
+    not_saved: Sequence[str] = ()
 
 
 def drill_restore(
@@ -106,7 +109,7 @@ def drill_restore(
     if report.passed:
         now = datetime.now(UTC).isoformat(timespec="seconds")
         seconds = round(report.measurements[-1].seconds)
-        record = LastRestoreDrill(now, report.backup, seconds, report.ignored)
+        record = LastRestoreDrill(now, report.backup, seconds, report.ignored, report.not_saved)
         record.write(workspace, backup.entry.cluster_id)
     return report
 
@@ -154,7 +157,10 @@ class _Drill:
         self._age = max(0, round(age.total_seconds()))
         self._moments: list[Moment] = []
         self._measurements: list[Measurement] = []
-        self.findings = {COMPLETE: list(saved.backup.manifest["missing"]), RESTORED: []}
+        self._not_saved = list(map(clean, saved.backup.not_saved()))
+        missing = list(saved.backup.manifest["missing"])
+        claim = AS_ANNOUNCED if self._not_saved and not missing else COMPLETE
+        self.findings = {claim: missing, RESTORED: []}
         self.services: list[str] = []
         self.isolation: Isolation | None = None
 
@@ -217,6 +223,7 @@ class _Drill:
             self._age,
             self.services,
             ignored,
+            self._not_saved,
         )
 
     @property

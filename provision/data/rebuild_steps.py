@@ -15,6 +15,7 @@ from provision.cluster import journal, ownership
 from provision.cluster.act.steps import Action, Reach
 from provision.cluster.commands.bootstrap import bootstrap
 from provision.cluster.consul import backup as consul_backup
+from provision.cluster.data import repository_disks
 from provision.cluster.data.last_backup import LastBackup
 from provision.cluster.gate.executor import Execution, Kind
 from provision.cluster.model.request import ClusterRequest
@@ -30,6 +31,7 @@ from provision.data.saved_cluster import SavedCluster
 from provision.data.workloads import Workloads
 from provision.errors import MachineError
 from provision.report.command_output import CommandOutput
+from provision.terminal import clean
 
 
 class Rebuilding:
@@ -65,6 +67,7 @@ class Rebuilding:
             str(self.backup.entry),
             *(f"{new} takes the place of {old}" for old, new in self.names.items() if old != new),
             *(f"warning: the backup lacks {line}" for line in self.backup.manifest["missing"]),
+            *self.warn_of_unsaved(),
             *self.warn_of_obstacle(),
         ]
 
@@ -77,6 +80,10 @@ class Rebuilding:
             parts += [RestoreSwarm()]
         return [*(step for step in parts if step.part not in self.completed), Finish()]
 
+    def warn_of_unsaved(self) -> Iterator[str]:
+        for line in self.backup.not_saved():
+            yield clean(f"warning: not saved, and so not restored: {line}")
+
     def warn_of_obstacle(self) -> Iterator[str]:
         if self.obstacle:
             yield f"warning: your stacks have to be deployed again, because {self.obstacle}"
@@ -84,7 +91,9 @@ class Rebuilding:
     def record(self) -> None:
         progress = {"backup": self.backup.entry.id, "completed": self.completed}
         journal.REBUILD.write(self.store, progress)
-        LastBackup(self.backup.entry.time, str(self.backup.repository)).write(self.store)
+        place = str(self.backup.repository)
+        LastBackup(self.backup.entry.time, place, self.backup.not_saved()).write(self.store)
+        repository_disks.remember(self.store, place)
 
     def effects(self, proposal: Proposal) -> Iterator[Effect]:
         yield from proposal.plan.effects
@@ -225,7 +234,7 @@ class Finish(Action[Rebuilding]):
         for part, command in (("monitoring", "monitoring install"), ("registry", "image registry")):
             if store.secrets.with_name(f"{part}.yml").exists():
                 progress(f"warning: run `provision {command}` again for the new nodes")
-        for line in rebuilding.warn_of_obstacle():
+        for line in (*rebuilding.warn_of_unsaved(), *rebuilding.warn_of_obstacle()):
             progress(line)
         if rebuilding.backup.entry.cluster != store.name:  # A copy gets backups of its own.
             LastBackup.forget(store)
@@ -242,9 +251,14 @@ class Finish(Action[Rebuilding]):
 
 @dataclass(frozen=True, slots=True)
 class AwaitServices(Action[Rebuilding]):
-    """The last step, whose result is the names of the healthy services."""
+    """The last step, whose result is the names of the healthy services.
+
+    Parameters:
+        is_strict: also fail for a service that is only slow, or that may never have run.
+    """
 
     timeout: float
+    is_strict: bool = field(default=True, kw_only=True)
 
     reach = Reach.OWNERSHIP
 
@@ -253,7 +267,8 @@ class AwaitServices(Action[Rebuilding]):
 
     def run(self, rebuilding: Rebuilding, /) -> list[str]:
         try:
-            healthy = rebuilding.workloads.start(rebuilding.operation(SwarmOperation), self.timeout)
+            operation = rebuilding.operation(SwarmOperation)
+            healthy = rebuilding.workloads.start(operation, self.timeout, is_strict=self.is_strict)
         except MachineError as error:
             advice = "the cluster is usable with its data, and the same command only waits again"
             error.hint = "; ".join(filter(None, [error.hint, advice]))

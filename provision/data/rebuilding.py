@@ -46,18 +46,21 @@ def rebuild(
     variables: Mapping[str, Any],
     consent: Consent,
     output: CommandOutput,
-    timeout: float = START_TIMEOUT,
+    timeout: float | None = None,
 ) -> None:
     """Rebuild a cluster from the named or the latest backup, or continue to do so.
 
     Parameters:
         servers: take the places of the old nodes. Without them, machines are created.
         driver, variables: as for ``up``.
-        timeout: seconds to wait for the services.
+        timeout: seconds after which all services have to run. Without it, those that are still
+            starting after ``START_TIMEOUT`` get a warning.
 
     Raises:
         MachineError: a service does not start. The cluster is usable, and the next call only waits.
     """
+    is_strict = timeout is not None
+    awaiting = AwaitServices(START_TIMEOUT if timeout is None else timeout, is_strict=is_strict)
 
     def plan(execution: Execution) -> list[Step]:
         begun = journal.REBUILD.read(execution.store)
@@ -69,7 +72,7 @@ def rebuild(
         if waiting.get("backup") == backup.entry.id:
             rebuilding = Rebuilding(execution, saved, waiting["names"], output, variables)
             note = f"{backup.entry}, is restored already; no data changes"
-            return [replace(AwaitServices(timeout).bound(rebuilding), details=[note])]
+            return [replace(awaiting.bound(rebuilding), details=[note])]
         completed = begun["completed"] if begun.get("backup") == backup.entry.id else []
         return restoring(execution, saved, completed)
 
@@ -110,7 +113,7 @@ def rebuild(
         actions = [
             SetUp(", ".join(new.names), request, files, arguments, notes=details, expected=effects),
             *rebuilding.restoring(has_consul=new.has_consul),
-            *([] if rebuilding.obstacle else [AwaitServices(timeout)]),
+            *([] if rebuilding.obstacle else [awaiting]),
         ]
         question = f"Rebuild cluster '{name}' from this backup?"
         return [action.bound(rebuilding, question) for action in actions]

@@ -22,14 +22,17 @@ from pathlib import Path
 from typing import IO, Any
 
 from provision import processes
+from provision.cluster.data import repository_disks
 from provision.cluster.data.last_backup import LastBackup, used_repositories
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.installing import how_to_install
 from provision.machines.store import ClusterStore
 from provision.terminal import clean
 
-OPEN_TIMEOUT = 30.0
-"""Seconds for a server's first answer. Disks and password commands get four times as long."""
+OPEN_TIMEOUT = 300.0
+"""Seconds for the first answer of a server or disk, which may have to wake up."""
+OPEN_NOTE = 30.0
+"""Seconds of that wait before it is reported."""
 LOCK_TIMEOUT = 35 * 60.0
 """Seconds to wait for a lock. An abandoned lock of another host becomes stale after 30 minutes."""
 
@@ -80,16 +83,36 @@ def location(store: ClusterStore, named: str | None) -> str:
         raise UsageError(
             "backups need restic, which is not installed", hint=how_to_install("restic")
         )
-    last = LastBackup.read(store)
-    base = os.environ.get("XDG_DATA_HOME") or "~/.local/share"
     named = named or os.environ.get("RESTIC_REPOSITORY") or _named_in_file()
-    text = named or (last.repository if last else f"{base}/provision/backups/{store.name}")
+    text = named or _earlier_place(store)
     if _HIDDEN in text:
         raise UsageError(
             f"the credentials for {text} are not stored",
             hint="set $RESTIC_REPOSITORY to the whole URL",
         )
     return str(_folder(text) or text)
+
+
+def _earlier_place(store: ClusterStore) -> str:
+    if last := LastBackup.read(store):
+        return last.repository
+    base = os.environ.get("XDG_DATA_HOME") or "~/.local/share"
+    return f"{base}/provision/backups/{store.name}"
+
+
+def only_place(store: ClusterStore) -> str | None:
+    """Return the repository with a cluster's earlier backups, unless it has none or several."""
+    place = _earlier_place(store)
+    folder, used = _folder(place), set(map(_comparable, used_repositories(store)))
+    if _HIDDEN in place or len(used) > 1:
+        return None
+    if used == {_comparable(place)} or (not used and folder and (folder / "config").exists()):
+        return str(folder or place)
+    return None
+
+
+def is_same_place(first: str, second: str) -> bool:
+    return _comparable(first) == _comparable(second)
 
 
 def _named_in_file() -> str | None:
@@ -124,20 +147,26 @@ def needs_creation(repository: Repository, store: ClusterStore, *, init: bool = 
     """Return whether a backup has to create the repository first. This changes nothing.
 
     Parameters:
-        init: allow a new repository in the place of one that has vanished.
+        init: allow a new repository in the place of one whose disk is not mounted.
 
     Raises:
         UsageError: the password is wrong.
-        RepositoryError: the repository cannot be opened, or has vanished since an earlier backup.
+        RepositoryError: the repository cannot be opened, or its disk is no longer mounted.
     """
     with suppress(NoRepository):
         repository.open()
         return False
-    if not init and _comparable(str(repository)) in map(_comparable, used_repositories(store)):
+    is_used = _comparable(str(repository)) in map(_comparable, used_repositories(store))
+    if init or not is_used:
+        return True
+    vanished = f"the repository {repository} has vanished since an earlier backup of this cluster"
+    folder = _folder(repository.location)
+    if disk := folder and repository_disks.unmounted_disk(store, folder):
         raise RepositoryError(
-            f"the repository {repository} has vanished since an earlier backup of this cluster",
+            f"{vanished}, because no disk is mounted on {disk}",
             hint="mount its disk, or run `provision cluster backup --init` to create an empty one",
         )
+    repository.progress(f"warning: {vanished}; the new one has none of its backups")
     return True
 
 
@@ -161,11 +190,12 @@ class Repository:
         return _CREDENTIALS.sub(_HIDDEN, self.location)
 
     def open(self) -> None:
-        """Require that the repository answers soon, and that the password opens it."""
-        is_slow = _folder(self.location) or "RESTIC_PASSWORD_COMMAND" in self._environment()
-        timeout = OPEN_TIMEOUT * (4 if is_slow else 1)
-        with self._running(["cat", "--no-lock", "config"], timeout=timeout):
-            pass
+        """Require that the repository answers, and that the password opens it."""
+        with self._running(["cat", "--no-lock", "config"], timeout=OPEN_TIMEOUT) as child:
+            try:
+                child.wait(min(OPEN_NOTE, OPEN_TIMEOUT))
+            except subprocess.TimeoutExpired:
+                self.progress(f"note: waiting up to {OPEN_TIMEOUT:g} s for an answer of {self}")
 
     def run(self, *arguments: str) -> bytes:
         """Return the output of a command. Remove stale locks in its way, and wait for others."""

@@ -31,7 +31,7 @@ from provision.data.steps.placing import SetHomes, Switch, Tie, Unpack, add_moun
 from provision.data.steps.waiting import SWAP_HINT, swapped_replicas
 from provision.errors import MachineError
 from provision.stacks.releases import History
-from provision.stacks.specs import Spec
+from provision.stacks.specs import Row, Spec
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -133,19 +133,27 @@ class Workloads:
                 add_mounts(swarm.engine, name, mounts)
         return "replicas" in self._manifest
 
-    def start(self, operation: SwarmOperation, timeout: float = DRAIN_TIMEOUT) -> list[str]:
+    def start(
+        self, operation: SwarmOperation, timeout: float = DRAIN_TIMEOUT, *, is_strict: bool = True
+    ) -> list[str]:
         """Wait until the services that ran at the backup keep running, and return their names.
+
+        Parameters:
+            is_strict: also fail for a service that is only slow, or that may never have run.
 
         Raises:
             MachineError: some cannot start.
         """
         since, seen = dict[str, float](), dict[str, set[str]]()
+        early_tasks = set[str]()
         operation.progress("waiting for the services")
         returning.reschedule(Homes.read(operation.view).engine, self._due(observe_swarm(operation)))
         for elapsed in attempts(timeout + STABLE_SECONDS, 1):
             use_saved_images(operation, self._backup, 0)
             swarm = observe_swarm(operation)
             due, failing = self._due(swarm), []
+            if elapsed <= timeout / 2:
+                early_tasks = {task["ID"] for task in swarm.tasks}
             for name in due:
                 health = swarm.health[name]
                 tasks = {
@@ -157,7 +165,10 @@ class Workloads:
                     failing.append(name)
             if not failing:
                 break
-        else:
+        excuses = {} if is_strict else self._excuses(swarm, failing, early_tasks)
+        for line in excuses.values():
+            operation.progress(clean(f"warning: service {line}"))
+        if failing := [name for name in failing if name not in excuses]:
             lines = "".join(f"\n  {clean(self._reason(swarm, name))}" for name in failing)
             raise MachineError(
                 f"the cluster is rebuilt, but these services do not run:{lines}",
@@ -167,7 +178,19 @@ class Workloads:
             operation.progress(clean(f"warning: service {name} does not run, as at the backup"))
         for line in swapped_replicas(observe(operation), due):
             operation.progress(clean(f"warning: {line}; {SWAP_HINT}"))
-        return due
+        return [name for name in due if name not in excuses]
+
+    def _excuses(
+        self, swarm: Snapshot, services: Collection[str], early_tasks: Collection[str]
+    ) -> dict[str, str]:
+        """Return a warning for each service that the rebuild is not known to have harmed."""
+        excuses = {}
+        for name in services:
+            if _is_starting(swarm, name, early_tasks):
+                excuses[name] = f"{name} is still starting; `provision status` shows when it runs"
+            elif "healthy" not in self._manifest:
+                excuses[name] = f"{self._reason(swarm, name)}; it may not have run at the backup"
+        return excuses
 
     def _due(self, swarm: Snapshot) -> list[str]:
         return [
@@ -179,8 +202,7 @@ class Workloads:
         ]
 
     def _reason(self, swarm: Snapshot, service: str) -> str:
-        (identity,) = (row["ID"] for row in swarm.services if row["Spec"]["Name"] == service)
-        tasks = [task for task in swarm.tasks if task["ServiceID"] == identity]
+        tasks = _tasks_of(swarm, service)
         error = latest_error(sorted(tasks, key=lambda task: task["CreatedAt"]))
         if not swarm.health[service].count:
             error = "no node meets its constraints"
@@ -190,3 +212,21 @@ class Workloads:
             if service in item["users"] and item["result"] in ("not saved", "missing")
         }
         return f"{service}: {error or 'it does not become healthy'}{''.join(sorted(lacking))}"
+
+
+def _is_starting(swarm: Snapshot, service: str, early_tasks: Collection[str]) -> bool:
+    """Return whether each replica has a task on a node, and has not got another one lately.
+
+    ``Health.failed`` cannot tell, because the tasks on the old nodes have all ended.
+    """
+    tasks = [task for task in _tasks_of(swarm, service) if task["DesiredState"] == "running"]
+    for task in tasks:
+        has_restarted = task["ID"] not in early_tasks
+        if has_restarted or task["Status"].get("Err") or not task.get("NodeID"):
+            return False
+    return 0 < swarm.health[service].count <= len(tasks)
+
+
+def _tasks_of(swarm: Snapshot, service: str) -> list[Row]:
+    (identity,) = (row["ID"] for row in swarm.services if row["Spec"]["Name"] == service)
+    return [task for task in swarm.tasks if task["ServiceID"] == identity]

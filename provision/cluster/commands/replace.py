@@ -112,7 +112,9 @@ def replace(
         # An old machine that cannot be asked may have newer data than its copy.
         cargo, carried = Cargo(), set(saved.names if saved and saved.has_new_machine else ())
         if is_running and copy and not has_copy:
-            cargo, survey = _find_cargo(operation, survey, old, saved.sources if saved else ())
+            earlier = saved.sources if saved else ()
+            may_delete = consent is not None and consent.delete_volumes
+            cargo, survey = _find_cargo(operation, survey, old, earlier, may_delete=may_delete)
             carried = set(cargo.sources)
         snapshot = dataclasses.replace(snapshot, survey=survey, declaration=declaration)
         saving = SaveData(old.name, cargo)
@@ -220,7 +222,7 @@ def _cancelable() -> Iterator[None]:
 
 
 def _find_cargo(
-    operation: Operation, survey: Survey, node: Node, earlier: Collection[str]
+    operation: Operation, survey: Survey, node: Node, earlier: Collection[str], *, may_delete: bool
 ) -> tuple[Cargo, Survey]:
     """Return what the new machine gets, and a survey that knows all users of it."""
     layout = Homes.read(operation.view) if survey.manager else Layout({}, {}, ())
@@ -231,7 +233,7 @@ def _find_cargo(
     mounts = {name: cargo.sources.keys() & map(normpath, own) for name, own in mounts.items()}
     survey = _with_inputs(operation, survey, node.name, mounts)
     images = _local_images(layout, survey, node, mounts) | _own_builds(operation, node)
-    return measure(operation, node, images, cargo), survey
+    return measure(operation, node, images, cargo, may_delete=may_delete), survey
 
 
 def _with_inputs(

@@ -70,9 +70,18 @@ def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> 
 
 
 def measure(
-    operation: Operation, node: Node, images: Collection[str], cargo: Cargo | None = None
+    operation: Operation,
+    node: Node,
+    images: Collection[str],
+    cargo: Cargo | None = None,
+    *,
+    may_delete: bool = False,
 ) -> Cargo:
-    """Add the images that a node has to its data. Raises UsageError if there is no room here."""
+    """Add the images that a node has to its data. Raises UsageError if there is no room here.
+
+    Parameters:
+        may_delete: the user has approved the loss of data, so leave out folders that do not fit.
+    """
     cargo = find_data(operation, node) if cargo is None else cargo
     engine, details = operation.view.engine(node, "read an image"), {}
     for image in sorted(images):
@@ -80,9 +89,11 @@ def measure(
             details[image] = engine.get(f"/images/{segment(image)}/json")
     store = operation.cluster.store
     needed = sum({row["Id"]: int(row["Size"]) for row in details.values()}.values())
-    needed += sum(source.size for source in cargo.sources.values())
     earlier_files = saved_volumes.folder_of(store, node.name).glob("*")
     free = shutil.disk_usage(store.directory).free + sum(f.stat().st_size for f in earlier_files)
+    if may_delete:
+        cargo = _fitting(operation, node, cargo, free - _RESERVE - needed)
+    needed += sum(source.size for source in cargo.sources.values())
     if needed and needed + _RESERVE > free:
         raise UsageError(
             f"nothing was changed, because the data of {node.name} needs "
@@ -90,6 +101,25 @@ def measure(
             hint="free space on this machine, or remove the volumes that you no longer need",
         )
     return Cargo(cargo.volumes, cargo.sources, {n: content_of(row) for n, row in details.items()})
+
+
+def _fitting(operation: Operation, node: Node, cargo: Cargo, room: int) -> Cargo:
+    """Leave out the largest mounted folders until the rest fits. Volumes and projects stay."""
+    sources = dict(cargo.sources)
+    volumes = [s.path for name, s in sources.items() if not name.startswith("/")]
+    projects = [s.path for name, s in sources.items() if data.is_in(name, data.STACK_FOLDERS)]
+    for folder in sorted(cargo.sources.values(), key=lambda source: -source.size):
+        if sum(source.size for source in sources.values()) <= room:
+            break
+        is_needed = any(data.is_in(path, folder.path) for path in (*volumes, *projects))
+        if folder.size and not is_needed:
+            sources = {n: s for n, s in sources.items() if not data.is_in(s.path, folder.path)}
+    if sum(source.size for source in sources.values()) > room:
+        return cargo  # The refusal names the whole size.
+    for name in sorted(cargo.sources.keys() - sources.keys()):
+        line = f"warning: folder {name} on {node.name} is deleted, because its copy has no room"
+        operation.progress(clean(f"{line} in {operation.cluster.store.directory}"))
+    return Cargo(cargo.volumes, sources)
 
 
 def _sources(

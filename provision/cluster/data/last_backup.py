@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from datetime import UTC, datetime
@@ -11,6 +12,7 @@ from typing import Any
 
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.disks import write_record
+from provision.cluster.data import repository_disks
 from provision.cluster.operation import Operation
 from provision.errors import ProvisionError
 from provision.machines.store import ClusterStore
@@ -19,20 +21,28 @@ from provision.terminal import quantity
 _LAST_BACKUP = "last-backup.json"
 _REPOSITORIES = "backup-repositories.json"
 _ON_NODES = "/var/lib/provision/last-backup"
+_NAMED = 3
+_ANONYMOUS_VOLUME = re.compile(r"\b([0-9a-f]{12})[0-9a-f]{52}\b")
 
 
 @dataclass(frozen=True, slots=True)
 class LastBackup:
-    """The time (ISO 8601) and the place of the last backup that this workspace has taken."""
+    """The time (ISO 8601) and the place of the last backup that this workspace has taken.
+
+    Parameters:
+        not_saved: what it has left out with a warning.
+    """
 
     time: str
     repository: str
+    not_saved: Sequence[str] = ()
 
     @classmethod
     def read(cls, store: ClusterStore) -> LastBackup | None:
         with suppress(OSError, ValueError, TypeError, KeyError):
             fields = json.loads((store.directory / _LAST_BACKUP).read_bytes())
-            return cls(datetime.fromisoformat(fields["time"]).isoformat(), fields["repository"])
+            time = datetime.fromisoformat(fields["time"]).isoformat()
+            return cls(time, fields["repository"], tuple(map(str, fields.get("not_saved", ()))))
         return None
 
     @staticmethod
@@ -49,7 +59,17 @@ class LastBackup:
         length, unit = (
             (1440, "day") if minutes >= 2880 else (60, "hour") if minutes >= 120 else (1, "minute")
         )
-        return f"{quantity(minutes // length, unit)} ago, in {self.repository}"
+        text = f"{quantity(minutes // length, unit)} ago, in {self.repository}"
+        return text + without(self.not_saved)
+
+
+def without(not_saved: Sequence[str]) -> str:
+    """Return the end of a line about a backup, which names the first things that it left out."""
+    names = [line.partition(": ")[0] for line in not_saved[:_NAMED]]
+    if len(not_saved) > _NAMED:
+        names.append(f"and {len(not_saved) - _NAMED} more")
+    text = _ANONYMOUS_VOLUME.sub(r"\1", "; ".join(names))
+    return f"; not saved: {text}" if text else ""
 
 
 def used_repositories(store: ClusterStore) -> set[str]:
@@ -60,7 +80,9 @@ def used_repositories(store: ClusterStore) -> set[str]:
     return repositories
 
 
-def record(operation: Operation, repository: str, *, is_complete: bool) -> None:
+def record(
+    operation: Operation, repository: str, *, is_complete: bool, not_saved: Sequence[str] = ()
+) -> None:
     """Remember a backup that has just ended. Failures are only warnings.
 
     Parameters:
@@ -70,8 +92,9 @@ def record(operation: Operation, repository: str, *, is_complete: bool) -> None:
     try:
         repositories = sorted({*used_repositories(store), repository})
         store.write_file(store.directory / _REPOSITORIES, json.dumps(repositories))
+        repository_disks.remember(store, repository)
         if is_complete:
-            LastBackup(now.isoformat(timespec="seconds"), repository).write(store)
+            LastBackup(now.isoformat(timespec="seconds"), repository, not_saved).write(store)
     except (OSError, ProvisionError) as error:
         operation.progress(f"warning: cannot record the backup in {store.directory}: {error}")
     # If no backup has been complete yet, the alert counts from the first attempt.

@@ -11,6 +11,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from provision import whole_file
+from provision.cluster.data.last_backup import without
 from provision.machines.store import ClusterStore
 
 FOLDER = "drills"
@@ -20,12 +21,18 @@ so that a drill writes nothing into the directory of the original, which may not
 
 @dataclass(frozen=True, slots=True)
 class LastRestoreDrill:
-    """When a drill passed (ISO 8601), the ID of its backup, and how long the restore took."""
+    """When a drill passed (ISO 8601), the ID of its backup, and how long the restore took.
+
+    Parameters:
+        ignored: the services for which it did not wait.
+        not_saved: what the backup had left out with a warning.
+    """
 
     time: str
     backup: str
     seconds: int
     ignored: Sequence[str] = ()
+    not_saved: Sequence[str] = ()
 
     @classmethod
     def read(cls, store: ClusterStore) -> LastRestoreDrill | None:
@@ -33,7 +40,8 @@ class LastRestoreDrill:
             fields = json.loads(_file(store.root, store.read_identity()).read_bytes())
             time = datetime.fromisoformat(fields["time"]).isoformat()
             ignored = list(map(str, fields["ignored"]))
-            return cls(time, str(fields["backup"]), int(fields["seconds"]), ignored)
+            not_saved = list(map(str, fields.get("not_saved", ())))
+            return cls(time, str(fields["backup"]), int(fields["seconds"]), ignored, not_saved)
         return None
 
     def write(self, workspace: Path, cluster_id: str) -> None:
@@ -42,7 +50,9 @@ class LastRestoreDrill:
     def __str__(self) -> str:
         time = datetime.fromisoformat(self.time).astimezone()
         text = f"passed on {time:%Y-%m-%d at %H:%M}, with backup {self.backup} in {self.seconds} s"
-        return f"{text}, ignoring {', '.join(self.ignored)}" if self.ignored else text
+        if self.ignored:
+            text += f", ignoring {', '.join(self.ignored)}"
+        return text + without(self.not_saved)
 
 
 def _file(workspace: Path, cluster_id: str) -> Path:

@@ -230,12 +230,13 @@ class SaveIndex(Action[BackupRun]):
                 paths = [p for name in _FOLDERS.split() for p in sorted((root / name).rglob("*"))]
                 for path in filter(Path.is_file, [*(root / name for name in _FILES), *paths]):
                     index.write(path, f"{contents.STATE}{path.relative_to(root)}")
+                outcomes = [_outcome(item, backup) for item in self.items]
                 manifest = {
                     "format": contents.FORMAT,
                     "directory": str(root),
                     "swarm": asdict(about),
                     "parts": list(map(asdict, backup.parts)),
-                    "items": [asdict(_outcome(item, backup)) for item in self.items],
+                    "items": list(map(asdict, outcomes)),
                     "missing": backup.failures,
                     "can_rebuild": not backup.missing,
                     "folders": {n: _owners(operation, n, own) for n, own in self.folders.items()},
@@ -245,8 +246,12 @@ class SaveIndex(Action[BackupRun]):
             file.seek(0)
             tags = sorted({f"service={name}" for part in backup.parts for name in part.services})
             tags += [] if backup.failures else [contents.COMPLETE]
+            not_saved = contents.left_out(outcomes)
+            tags.append(f"{contents.NOT_SAVED}={len(not_saved)}")
             backup.identity = backup.store(contents.INDEX, [contents.BACKUP, *tags], file)[:8]
-        last_backup.record(operation, str(backup.repository), is_complete=not backup.failures)
+        last_backup.record(
+            operation, str(backup.repository), is_complete=not backup.failures, not_saved=not_saved
+        )
 
 
 def _outcome(item: Item, backup: BackupRun) -> Item:

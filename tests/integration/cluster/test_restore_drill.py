@@ -147,6 +147,8 @@ def test_the_originals_services_reach_this_machine(site):
         call = f"while :; do timeout 2 wget -qO- http://{address}/{network}; sleep 1; done"
         first.run(f"{create} caller-{network} --network {network} {IMAGE} sh -c '{call}'")
     eventually(lambda: site.outside.calls == {"/bridge", "/host"}, "both services call")
+    last.run(f"docker create --name plain -v unsaved:/files {IMAGE} true")
+    last.run(f"docker run --rm -v unsaved:/files {IMAGE} touch /files/row")
     cli.run("cluster", "backup")
     first.run("docker service rm caller-bridge caller-host")
     eventually(
@@ -225,4 +227,9 @@ def test_the_next_drill_removes_that_copy_passes_and_changes_nothing(site):
     assert files() == before
     remains = "".join(docker(*line.split()) for line in ("ps -a", "volume ls", "network ls"))
     assert abandoned not in remains and report["moments"][-1]["text"].split()[-1] not in remains
-    assert site.cli.wait_until_healthy()["last_restore_drill"]["backup"] == report["backup"]
+    last_drill = site.cli.wait_until_healthy()["last_restore_drill"]
+    assert (last_drill["backup"], last_drill["not_saved"]) == (
+        report["backup"],
+        report["not_saved"],
+    )
+    assert any(line.startswith("volume unsaved of plain") for line in report["not_saved"])

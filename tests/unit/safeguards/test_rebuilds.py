@@ -154,7 +154,17 @@ def test_a_rebuild_fails_for_a_service_that_ran_and_cannot_start(shop):
     shop.run("down --yes")
     error = shop.run(f"{REBUILD} --timeout 10", 1).partition("do not run:")[2]
     assert re.findall(r"(\w+_\w+):", error) == ["shop_agent", "shop_tied"]
+    assert "shop_tied" in shop.run(REBUILD, 1).partition("do not run:")[2]
     assert shop.place("shop_db") == 2
+
+
+def test_a_rebuild_names_what_was_not_saved_in_its_plan_and_in_the_end(shop):
+    shop[2].start("plain", "own")
+    shop.run("cluster backup")
+    shop.run("down --yes --delete-volumes")
+    item = "volume own of plain on lab-node-2"
+    assert shop.run(REBUILD).count(f"warning: not saved, and so not restored: {item}") == 2
+    assert item in str(LastBackup.read(shop.store))
 
 
 def test_a_rebuild_keeps_the_read_only_files_of_a_server(lab):

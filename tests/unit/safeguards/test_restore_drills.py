@@ -11,6 +11,7 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands import throwaway
+from provision.cluster.data.last_backup import LastBackup
 from provision.cluster.drills.last_restore import FOLDER, LastRestoreDrill
 from provision.data import drill
 from provision.machines import subnets
@@ -154,6 +155,35 @@ def test_an_incomplete_backup_is_no_pass(saved):
         saved.run("cluster backup", 1)
     backup = json.loads(saved.run("cluster backups --json"))[-1]["id"]
     assert f"FAIL  {drill.COMPLETE}" in saved.run(f"{DRILL} --backup {backup}", 2)
+
+
+def test_what_a_backup_left_out_is_named_wherever_the_backup_is(saved):
+    saved.push("db:1", "built here")
+    saved.deploy(db=DB)
+    saved.run("cluster backup --keep-last 1")
+    assert f"ok    {drill.COMPLETE}" in saved.run(DRILL)
+    assert "not saved" not in saved.run("cluster backups")
+    saved[1].path("shared").mkdir(parents=True)
+    saved[1].volume_options["shared"] = {"type": "nfs", "device": ":/export"}
+    saved.deploy(db=DB | {"volumes": ["data:/data", "shared:/shared"]})
+    item = "volume shared of shop_db on lab-node-1"
+    assert f"not saved: {item}" in saved.run("cluster backup")
+
+    output = saved.run(DRILL)
+    assert "lacks nothing" not in output
+    assert f"warn  not saved: {item}" in output
+    assert output.strip().endswith(f"; not saved: {item}")
+    report = json.loads(saved.run(f"{DRILL} --json -"))
+    assert report["passed"] and [line.partition(":")[0] for line in report["not_saved"]] == [item]
+    for record in (LastBackup, LastRestoreDrill):  # `status` prints them.
+        assert str(record.read(saved.store)).endswith(f"; not saved: {item}")
+
+    rows = json.loads(saved.run("cluster backups --json"))
+    assert [(row["is_complete"], row["not_saved"]) for row in rows] == [(True, 0), (True, 1)]
+    assert f"not saved in {rows[1]['id']};" in saved.run("cluster backups")
+    warning = f"warning: not saved, and so not restored: {item}"
+    assert warning in saved.run("cluster restore --service shop_db --yes")
+    assert warning not in saved.run("cluster restore --volume data --yes")
 
 
 def test_a_service_that_does_not_start_fails_the_drill_unless_it_is_ignored(saved, monkeypatch):

@@ -1,0 +1,209 @@
+"""Correct scripts for 0.5.0 that back up, restore or replace nodes still work.
+
+They run on simulated nodes, with the real restic.
+"""
+
+from __future__ import annotations
+
+import copy
+import io
+import json
+import os
+import shutil
+import zipfile
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from provision.data import contents, restic
+from provision.inventory.vault import Vault
+from tests.unit.safeguards import conftest, engine, test_dumps
+from tests.unit.safeguards.lab import DB
+from tests.unit.safeguards.test_dumps import saved_dumps, with_dump
+
+tools, unformed, lab, shop = conftest.tools, conftest.unformed, conftest.lab, conftest.shop
+repository, container = conftest.repository, test_dumps.container
+
+pytestmark = pytest.mark.usefixtures("repository")
+
+
+def backups_in(lab, place):
+    return json.loads(lab.run(f"cluster backups --json -r '{place}'"))
+
+
+def test_a_staging_folder_is_moved_away_every_night(shop, repository):
+    shutil.copytree(repository.location, "stage")  # This saves the time of one `restic init`.
+    for night in (1, 2):
+        output = shop.run("cluster backup -r stage")
+        Path("stage").rename(f"offsite-{night}")
+    assert "has vanished" in output.partition("warning:")[2]
+    assert [row["services"] for row in backups_in(shop, "offsite-2")] == [["shop_db"]]
+
+
+def test_a_backup_waits_for_a_repository_that_answers_late(shop, monkeypatch):
+    monkeypatch.setattr(restic, "OPEN_NOTE", 0)
+    assert "note: waiting up to 300 s for an answer" in shop.run("cluster backup")
+
+
+def test_a_spare_node_is_switched_off_during_the_backup(lab):
+    lab[1].entry["Availability"] = "pause"
+    lab.deploy(web=DB | {"deploy": {"replicas": 2}})
+    lab[1].entry["Availability"] = "active"
+    lab.run("up --nodes 4")
+    lab.run("bootstrap swarm")
+    lab[4].power(on=False)
+    assert "not known to have had this data" in lab.run("cluster backup --keep-last 7")
+
+    lab[3].power(on=False)
+    for _ in range(2):  # The second time, only the previous backup knows of the replica.
+        assert "data of shop_web on lab-node-3" in lab.run("cluster backup", 1)
+        tasks = lab.swarm.rows["tasks"]
+        for task in [task for task in tasks.values() if task.get("NodeID") == lab[3].node_id]:
+            del tasks[task["ID"]]
+
+
+@pytest.mark.usefixtures("container")
+def test_a_dump_has_a_pipeline_that_stops_reading_early(lab, repository):
+    lab.deploy(db=DB | with_dump("yes row | head -n 2\necho end"))
+    assert "stops reading early" in lab.run("cluster backup")
+    assert saved_dumps(lab, repository) == {"shop_db.dump": b"row\nrow\nend\n"}
+
+
+@pytest.mark.usefixtures("container")
+def test_a_service_with_a_dump_is_scaled_to_zero(lab):
+    lab.deploy(db=DB, tool=with_dump("echo rows") | {"deploy": {"replicas": 0}})
+    assert "not saved: dump shop_tool" in lab.run("cluster backup")
+
+
+@pytest.fixture
+def own_restic(shop, repository, monkeypatch):
+    """Return the default repository with a backup, while a variable names the user's own."""
+    default = Path(os.environ["XDG_DATA_HOME"], "provision/backups/lab")
+    shutil.copytree(repository.location, default)
+    monkeypatch.delenv("RESTIC_REPOSITORY")
+    shop.run("cluster backup")
+    Path("place").write_text(repository.location)
+    monkeypatch.setenv("RESTIC_REPOSITORY_FILE", "place")
+    return default
+
+
+def test_a_rebuild_finds_its_backup_beside_the_users_own_repository(shop, own_restic):
+    shop.run("down --yes")
+    assert f"using {own_restic}" in shop.run("cluster restore --yes")
+    assert shop.place("shop_db") == 2
+
+
+def test_a_backup_ignores_a_repository_file_that_is_not_meant_for_it(shop, own_restic, repository):
+    (key,) = Path(repository.location, "keys").iterdir()
+    key.write_text(json.dumps(json.loads(key.read_text()) | {"r": 2}))  # another password
+    assert f"using {own_restic}" in shop.run("cluster backup")
+    Path("place").unlink()
+    assert "cannot read the repository's name" in shop.run("cluster backup")
+    assert len(backups_in(shop, own_restic)) == 3
+
+
+def test_a_repository_file_still_selects_a_second_repository(shop, own_restic, repository):
+    assert f"earlier backups are in {own_restic}" in shop.run("cluster backup")
+    assert len(backups_in(shop, repository.location)) == 1
+    Path("place").unlink()
+    shop.refuse("cluster backup", "cannot read the repository's name")
+
+
+def test_a_rebuild_does_not_fail_for_a_service_that_is_only_slow(shop, monkeypatch):
+    shop.run("cluster backup")
+    shop.run("down --yes")
+    answer, is_crashing = engine.answer, False
+
+    def still_starting(machine, method, path, *request):
+        rows = copy.deepcopy(answer(machine, method, path, *request))
+        for task in rows if path == ["tasks"] else ():
+            if task["Status"]["State"] == "running":
+                task["Status"]["State"] = "starting"
+                task["ID"] += str(shop.now) if is_crashing else ""
+        return rows
+
+    monkeypatch.setattr(engine, "answer", still_starting)
+    assert "shop_db" in shop.run("cluster restore --yes --timeout 10", 1).partition("not run:")[2]
+    is_crashing = True
+    assert "shop_db" in shop.run("cluster restore --yes", 1).partition("not run:")[2]
+    is_crashing = False
+    assert "warning: service shop_db is still starting" in shop.run("cluster restore --yes")
+
+
+def test_a_rebuild_of_an_old_backup_has_a_service_that_never_ran(shop, repository):
+    shop.run(shop.compose("other", never={"image": "broken:1"}) + " --detach")
+    shop.run("cluster backup")
+    backup, content = contents.Backup.open(repository, shop.store, None), io.BytesIO()
+    manifest = {key: backup.manifest[key] for key in ("directory", "swarm", "labels", "missing")}
+    keys = ("kind", "name", "node", "snapshot", "paths", "labels", "services")
+    parts = [{key: part[key] for key in keys} for part in backup.manifest["parts"]]
+    with zipfile.ZipFile(content, "w") as index:
+        index.writestr(contents.MANIFEST, json.dumps(manifest | {"format": 1, "parts": parts}))
+        for name in set(backup.index.namelist()) - {contents.MANIFEST}:
+            index.writestr(name, backup.index.read(name))
+    tags = [contents.BACKUP, contents.COMPLETE]
+    repository.store(contents.INDEX, "lab", tags, lambda file: file.write(content.getvalue()))
+    shop.run("down --yes")
+    output = shop.run("cluster restore --yes")
+    assert "it may not have run at the backup" in output.partition("service other_never")[2]
+    assert "0.5.0 did not save it" in output
+    assert shop.place("shop_db") == 2
+
+
+def test_a_copy_of_a_cluster_keeps_its_encrypted_variables(unformed, monkeypatch):
+    lab, vault = unformed, Vault({"default": "open sesame"})
+    Path("vault-password").write_text("open sesame")
+    monkeypatch.setenv("ANSIBLE_VAULT_PASSWORD_FILE", "vault-password")
+    lab.form(nodes=1)
+    texts = {"plain": "token: one\n", "linked": "key: two\nansible_host: the-original\n"}
+    for name, text in texts.items():
+        lab.store.write_file(
+            lab.store.directory / f"group_vars/all/{name}.yml", vault.encrypt(text)
+        )
+    backup = lab.run("cluster backup").partition("saved backup ")[2][:8]
+    lab.run(f"--cluster copy cluster restore --yes --backup {backup}")
+    folder = lab.store.directory.with_name("copy") / "group_vars/all"
+    copied = [vault.decrypt((folder / f"{name}.yml").read_text()) for name in texts]
+    assert copied == ["token: one\n", "key: two\n"]
+
+
+def test_a_volume_is_restored_although_other_nodes_have_one_of_its_name(shop):
+    agent = DB | {"volumes": ["logs:/logs"], "deploy": {"mode": "global"}}
+    shop[3].put("data", "stray")
+    shop.deploy(db=DB, agent=agent)
+    shop.run("cluster backup --keep-daily 7")
+    rows = shop[2].rows("data")
+    shop.write()
+    shop.run("cluster restore --volume data --yes")
+    assert (shop[2].rows("data"), shop[3].rows("data")) == (rows, {"stray"})
+
+
+def test_the_swarm_is_saved_to_a_new_folder_and_over_the_last_file(shop):
+    for _ in range(2):
+        shop.run("swarm backup nightly/swarm.tar.gz")
+    assert Path("nightly/swarm.tar.gz").stat().st_size
+    assert shop.starts == ["shop_db"]
+
+
+def test_a_node_is_replaced_without_a_large_folder_whose_loss_is_approved(shop, monkeypatch):
+    shop[2].write("srv/mirror/packages", "x" * (4 << 20))
+    shop[2].put("/srv/settings", "row")
+    mounts = [{"Type": "bind", "Source": path} for path in ("/srv/mirror", "/srv/settings")]
+    shop[2].start("mirror", "own").mounts = mounts
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(free=66 << 20))
+    shop.refuse("node replace 2 --yes", "needs 69 MiB")
+    output = shop.run("node replace 2 --yes --delete-volumes")
+    assert "warning: folder /srv/mirror on lab-node-2 is deleted" in output
+    assert shop.place("shop_db") == 2
+    assert "row" in shop[2].rows("/srv/settings")
+
+
+def test_a_program_imports_the_modules_of_backups(shop, repository):
+    from provision.cluster.backups.contents import Backup, entries
+    from provision.cluster.data.restic import LastBackup, Repository, location
+
+    shop.run("cluster backup")
+    place = Repository(location(shop.store, None), "password")
+    assert [Backup.open(place, shop.store, None).entry] == entries(place)
+    assert LastBackup.read(shop.store).repository == repository.location
