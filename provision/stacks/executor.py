@@ -8,8 +8,10 @@ from dataclasses import replace
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
+from provision.cluster.gate import caller
 from provision.cluster.gate.executor import guard_project
 from provision.cluster.gate.lock import stack_locked
+from provision.cluster.gate.other_project import OtherProject, warn_of
 from provision.cluster.images.source import ImageSource
 from provision.cluster.operation import convert_no_answer
 from provision.errors import TaskFailed
@@ -67,7 +69,7 @@ def execute(
         while (plan := planner(snapshot)).questions:
             answers = observe.answer(nodes, plan.questions, may_pull=not options.check)
             snapshot = replace(snapshot, answers={**snapshot.answers, **answers})
-        guard_project(cluster.store, (effect for step in plan.steps for effect in step.effects()))
+        _guard(cluster, plan)
         for text in plan.image_warnings:
             if warn:
                 warn(clean(text))
@@ -81,6 +83,20 @@ def execute(
             for line in step.describe().splitlines():
                 show(line)
     return plan
+
+
+def _guard(cluster: Cluster, plan: Plan) -> None:
+    """Refuse to wipe out a stack of another project's cluster, and warn of lesser removals.
+
+    An application is often deployed from another repository than that of its cluster.
+    """
+    effects = [effect for step in plan.steps for effect in step.effects()]
+    selection, other = caller.current().selection, OtherProject.of(cluster.store)
+    is_removal = any(effect.destroys for effect in effects)
+    if plan.ends_stack:
+        guard_project(cluster.store, effects)
+    elif selection and other and is_removal and not cluster.store.imported.exists():
+        warn_of(selection, other)
 
 
 def _run(nodes: Nodes, plan: Plan) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.cluster.gate.other_project import OtherProject
 from tests.unit.safeguards.conftest import lab, shop, tools, unformed
 from tests.unit.safeguards.lab import DB
 
@@ -78,6 +79,33 @@ def test_a_service_with_an_empty_volume_gets_replicas_with_a_port_on_each_node(l
 def test_an_external_volume_that_nobody_has_created_is_still_created(lab):
     lab.deploy(top={"volumes": {"uploads": {"external": True}}}, web=WEB)
     assert nodes(lab) == {"shop_web": 1}
+
+
+def test_a_constraint_moves_a_service_whose_anonymous_volume_is_empty(lab):
+    for node in (1, 2):
+        placement = {"placement": {"constraints": [f"node.hostname==lab-node-{node}"]}}
+        lab.run(lab.compose(web=WEB | {"volumes": ["/cache"], "deploy": placement}))
+    assert nodes(lab) == {"shop_web": 2}
+
+
+def test_prune_replaces_alike_services_whose_anonymous_volumes_are_empty(lab):
+    service = WEB | {"volumes": ["/cache"]}
+    lab.run(lab.compose(a=service, b=service))
+    lab.run(f"{lab.compose(c=service, d=service)} --prune")
+    assert nodes(lab).keys() == {"shop_c", "shop_d"}
+
+
+def test_an_application_prunes_its_stack_from_its_own_repository(lab, monkeypatch):
+    other = OtherProject(lab.store, lab.folder, is_apart=False)
+    monkeypatch.setattr(OtherProject, "of", lambda store: other)
+    monkeypatch.setattr("provision.cluster.gate.other_project.is_meant", lambda *_: False)
+    lab.deploy(web=WEB)
+    lab.deploy(web=WEB, cron={"image": "cron:1"})
+    assert "belongs to the project" in lab.run(f"{lab.compose(web=WEB)} --prune")
+    lab.run("deploy rollback shop")
+    lab.run("deploy rollback shop")
+    lab.run("deploy prune shop --keep 1")
+    assert lab.swarm.names("services") == ["shop_web"]
 
 
 def test_a_renamed_database_replaces_the_old_one_from_any_file(shop):

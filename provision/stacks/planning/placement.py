@@ -307,6 +307,8 @@ class Placement:
         if not (data := sorted(wanted.keys() - remote)):
             return None
         home = self._layout.records.get(self._former(spec))
+        if home is not None and home.node not in permitted and self._is_unused(home):
+            home = None
         if home is not None and self._is_current(home, data, copies):
             is_intact = self._check_home(spec, home, data, copies)
             is_complete = home.token and list(home.data) == data and not self._is_unfinished(home)
@@ -323,6 +325,11 @@ class Placement:
         home = Home(name, node, "", data)
         self.new_homes.append(SetHome(home, {s: wanted[s] for s in data if node in copies}))
         return home
+
+    def _is_unused(self, home: Home) -> bool:
+        """Return whether a home's data is intact, but nothing was ever written to it."""
+        is_intact = bool(home.data) and home.is_on(home.node, self._copies)
+        return is_intact and all(self._copies[home.node][s].is_empty for s in home.data)
 
     def _is_unfinished(self, home: Home) -> bool:
         """Return whether a deployment ended between the record of a home and its node's label."""

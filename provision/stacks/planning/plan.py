@@ -20,6 +20,7 @@ class Plan:
         questions: facts that the snapshot lacks. The plan is valid only without any.
         diff: the settings that change, by service.
         can_roll_back: a failure should point to the last good release.
+        ends_stack: no service goes on, not even under another name or with the same image.
         left_behind: the nodes and sources whose files a note says that tasks may no longer see.
     """
 
@@ -30,6 +31,7 @@ class Plan:
     questions: set[Question] = field(default_factory=set)
     diff: dict[str, Changes] = field(default_factory=dict, repr=False)
     can_roll_back: bool = False
+    ends_stack: bool = False
     left_behind: set[tuple[str, str]] = field(default_factory=set)
 
     @property

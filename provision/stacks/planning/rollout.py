@@ -29,6 +29,7 @@ from provision.stacks.specs import (
     ports,
     put_mount,
     replaces_tasks,
+    repository,
 )
 from provision.stacks.steps import Step
 from provision.stacks.steps.history import Amend
@@ -100,6 +101,7 @@ class Rollout:
         for name, spec in self._specs.items():
             if name in self._current and (reason := mode_conflict(self._current[name], spec)):
                 raise TaskFailed(reason)
+        plan.ends_stack = self._ends_stack()
         creations = list(objects.creations(snapshot, stack))
         kept = self._keep_volumes()
         if plan.questions:  # The data of the services is not known yet.
@@ -159,6 +161,13 @@ class Rollout:
             *([LookAgain(snapshot, plan.left_behind)] if plan.diff and snapshot.copies else []),
             *[AwaitPorts(serving, on_host=on_host)] * bool(serving),
         ]
+
+    def _ends_stack(self) -> bool:
+        running = self._snapshot.running
+        if self._renamed or running.keys() - set(self.leaving):
+            return False
+        images = {repository(image_of(spec)) for spec in self._specs.values()}
+        return not any(repository(image_of(spec)) in images for spec in running.values())
 
     def _keep_volumes(self) -> volumes.Volumes:
         snapshot = self._snapshot

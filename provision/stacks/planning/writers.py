@@ -117,6 +117,16 @@ def _must_replace(plan: Plan, new: Row, old: Row, files: Sequence[str]) -> bool:
     return bool(common and _open_files(plan, old, common))
 
 
+def _may_have_unnamed_files(snapshot: Snapshot, service: str) -> bool:
+    spec = snapshot.live[service]
+    targets = [target for target, source in _targets(spec) if not source]
+    sources = [mounts(spec)[target].get("Source", "") for target in targets]
+    for task in snapshot.containers_of(service):
+        sources += [task.sources[target] for target in targets if target in task.sources]
+    is_unknown = not places(snapshot, snapshot.running[service]) <= snapshot.copies.keys()
+    return bool(targets) and (is_unknown or any(map(snapshot.holders, sources)))
+
+
 def renames(
     plan: Plan,
     specs: Mapping[str, Row],
@@ -155,8 +165,8 @@ def renames(
     while pairs:
         score, new, old = max(pairs)
         rivals = [pair for pair in pairs if pair[1] == new or pair[2] == old]
-        has_unnamed = any(not source for _, source in _targets(snapshot.live[old]))
-        if has_unnamed and [pair[0] for pair in rivals].count(score) > 1:
+        is_ambiguous = [pair[0] for pair in rivals].count(score) > 1
+        if is_ambiguous and any(_may_have_unnamed_files(snapshot, pair[2]) for pair in rivals):
             raise UsageError(
                 f"nothing was changed, because it is unclear whether {new} is the new name of "
                 f"service {old}, which has an anonymous volume",

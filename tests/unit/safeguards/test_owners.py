@@ -17,7 +17,6 @@ from provision.cluster.swarm import autolock
 from provision.cluster.up import up
 from provision.errors import UsageError
 from tests.unit.safeguards.driver import Driver
-from tests.unit.safeguards.lab import DB
 
 CHANGES = ("node remove 3 --yes", "node replace 3 --yes", "cluster home a_b --node 1", "bootstrap")
 REMOVALS = ("down --yes", "machine rm -y -f lab-node-3")
@@ -165,12 +164,10 @@ def test_another_project_deletes_neither_backups_nor_nodes(lab, repository, monk
         up(lab.store.root, "lab", {"nodes": 2}, driver=None, consent=Consent(yes=True))
 
 
-def test_another_project_removes_no_service_of_a_stack(shop, monkeypatch):
+def test_another_project_does_not_wipe_out_a_stack_of_the_same_name(shop, monkeypatch):
     other = OtherProject(shop.store, shop.folder, is_apart=True)
     monkeypatch.setattr(OtherProject, "of", lambda store: other)
-    shop.refuse(shop.compose(renamed=DB), "belongs to the project")
     line = shop.compose(web={"image": "web:1"})
     for options in ("--prune", "--prune --check"):
         shop.refuse(f"{line} {options}", "belongs to the project")
-    shop.run(line)
-    shop.refuse("deploy rollback shop", "belongs to the project")
+    shop.refuse("deploy rm shop --yes", "belongs to the project")
