@@ -5,16 +5,17 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 
-from provision.agent.docker.registries import registry_of
+from provision.agent.docker.registries import full_name, registry_of
 from provision.agent.task import ModuleFailed
 from provision.cluster.connections.engines import engine_of
+from provision.cluster.images.availability import Fault, Resolved, ask_registry
 from provision.cluster.operation import Operation
 from provision.data.inventory.images import references
 from provision.data.snapshot import Snapshot
 from provision.errors import ProvisionError
-from provision.stacks.image_lookup import DENIED, REGISTRY_TIMEOUT, read_images
+from provision.stacks.image_lookup import read_images
 from provision.stacks.snapshot import Image
-from provision.stacks.specs import repository
+from provision.stacks.specs import repository, short_name
 from provision.threads import ThreadPool
 
 
@@ -39,24 +40,43 @@ def with_images(operation: Operation, snapshot: Snapshot) -> Snapshot:
 
 def with_registries(operation: Operation, snapshot: Snapshot) -> Snapshot:
     """Ask the registries without a login, which may have expired when the backup is needed."""
-    own = {
-        "localhost",
-        "127.0.0.1",
-        *(t for n in operation.cluster.nodes for t in (n.address, n.name)),
+    pulled = {
+        name: holders
+        for name, holders in snapshot.images.items()
+        if holders and all(image.digest for image in holders.values())
     }
+    answers: dict[str, Resolved] = {}
 
-    def ask(name: str) -> tuple[str, str]:
-        node, image = next(iter(snapshot.images[name].items()))
+    def ask(question: str, node: str) -> Resolved:
         try:
-            engine = engine_of(operation.cluster, node).waiting(REGISTRY_TIMEOUT)
-            engine.get(f"/distribution/{repository(name)}@{image.digest}/json")
-            if "@" not in name:
-                engine.get(f"/distribution/{name}/json")
-        except (ProvisionError, ModuleFailed) as error:
-            return name, "private" if DENIED.search(error.message) else ""
-        # A registry inside the cluster is lost with it, and returns under another address.
-        return name, "private" if registry_of(name).rsplit(":", 1)[0] in own else "public"
+            return ask_registry(engine_of(operation.cluster, node), question)
+        except ProvisionError as error:
+            return Resolved("", error.message, fault=Fault.NO_ANSWER)
 
-    pulled = [n for n, i in snapshot.images.items() if i and all(x.digest for x in i.values())]
-    with ThreadPool(8) as pool:
-        return replace(snapshot, registries=dict(pool.map(ask, pulled)))
+    # Each request counts toward a rate limit. The answer for a tag also confirms its digest.
+    for names in ([n for n in pulled if "@" not in n], [n for n in pulled if "@" in n]):
+        nodes = {_question(n): next(iter(pulled[n])) for n in names if _question(n) not in answers}
+        with ThreadPool(8) as pool:
+            answers |= zip(nodes, pool.map(ask, nodes, nodes.values()), strict=True)
+        answers |= {f"{repository(q)}@{a.digest}": a for q, a in answers.items() if a.digest}
+    own_hosts = {"localhost", "127.0.0.1"}
+    own_hosts |= {host for node in operation.cluster.nodes for host in (node.address, node.name)}
+    registries = {}
+    for name, holders in pulled.items():
+        answer = answers[_question(name)]
+        has_same = all(image.digest == answer.digest for image in holders.values())
+        # A registry inside the cluster is lost with it, and returns under another address.
+        is_inside = registry_of(name).rsplit(":", 1)[0] in own_hosts
+        if answer.fault in (Fault.MISSING, Fault.NO_ANSWER):
+            registries[name] = ""
+        elif has_same and not is_inside:
+            registries[name] = "public"
+        else:
+            registries[name] = "private"
+    return replace(snapshot, registries=registries)
+
+
+def _question(name: str) -> str:
+    """Return the reference under which a node pulls an image. A digest outranks a tag."""
+    digest = name.partition("@")[2]
+    return f"{repository(name)}@{digest}" if digest else short_name(full_name(name))

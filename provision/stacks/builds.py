@@ -25,6 +25,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.images import node_client
+from provision.cluster.images.availability import Fault, ask_registry
 from provision.cluster.images.names import add_name, version_name
 from provision.cluster.images.source import ImageSource, local_engine
 from provision.compose.build import Build
@@ -44,6 +45,7 @@ _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY")
 # Attestations would give each unchanged build a new ID in the containerd image store.
 _BUILDKIT = {"DOCKER_BUILDKIT": "1", "BUILDX_NO_DEFAULT_ATTESTATIONS": "1"}
 _BUILDKIT_NETWORKS = (None, "", "default", "host", "none")
+_SYNTAX = re.compile(r"(?i)\A(?:#.*=.*\n)*?#[ \t]*syntax[ \t]*=[ \t]*(\S+)")
 _SHOWN_LINES = 30
 _HINT = "correct the Dockerfile or its files, and deploy again; no service was changed"
 
@@ -115,10 +117,12 @@ def _build_locally(
         try:
             _run_client(engine, build, name, os.environ | settings)
         except TaskFailed:
-            if buildkit or is_declined or not build.has_stages:
+            if not buildkit and not is_declined and build.has_stages:
+                progress("the classic builder may have failed in a stage that BuildKit skips")
+                return None
+            if not (buildkit and _lacks_frontend(engine, build, progress)):
                 raise
-            progress("the classic builder may have failed in a stage that BuildKit skips")
-            return None
+            _run_client(engine, build, name, os.environ | {"DOCKER_BUILDKIT": "0"})
         return _tag_version(engine, "this machine", build, name)
 
 
@@ -174,12 +178,43 @@ def _build_on_manager(
         progress(f"using the classic builder, because BuildKit cannot join {build.network}")
         _run_classic(engine, node, build, name)
         return
+    try:
+        _run_buildkit(cluster, node, engine, build, name, progress)
+    except TaskFailed:
+        if not _lacks_frontend(engine, build, progress):
+            raise
+        _run_classic(engine, node, build, name)
+
+
+def _lacks_frontend(engine: Engine, build: Build, progress: Callable[[str], None]) -> bool:
+    """Return whether only BuildKit fails, because it cannot pull the image in `# syntax`."""
+    line = _SYNTAX.search(build.dockerfile.read_text(encoding="utf-8-sig", errors="replace"))
+    if line is None or build.needs_buildkit:
+        return False
+    with engine_errors():
+        if find_image(engine, line[1]):
+            return False
+    fault = ask_registry(engine, line[1]).fault
+    if fault not in (Fault.NO_ANSWER, Fault.RATE_LIMIT):
+        return False
+    progress(f"warning: using the classic builder, because BuildKit needs {line[1]}: {fault.value}")
+    return True
+
+
+def _run_buildkit(
+    cluster: Cluster,
+    node: str,
+    engine: Engine,
+    build: Build,
+    name: str,
+    progress: Callable[[str], None],
+) -> None:
     if shutil.which("docker") and not engine.host.startswith("ssh://"):
         plugins = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker", "cli-plugins")
         with _without_logins():
             Path(os.environ["DOCKER_CONFIG"], plugins.name).symlink_to(plugins.absolute())
             variables = client_environment(ClusterMachine(cluster, node), engine.host) | _BUILDKIT
-            for variable in ("BUILDX_BUILDER", "DOCKER_AUTH_CONFIG", "DOCKER_DEFAULT_PLATFORM"):
+            for variable in ("BUILDX_BUILDER", "DOCKER_DEFAULT_PLATFORM"):
                 variables.pop(variable, None)
             # With a lasting identity, buildx sends only the files that have changed.
             variables["BUILDX_CONFIG"] = str(cache_directory() / "buildx")
@@ -289,12 +324,14 @@ def _build_errors(node: str, build: Build) -> Iterator[None]:
 @contextmanager
 def _without_logins() -> Iterator[None]:
     """Hide the user's registry credentials, which a build would all send to the manager."""
-    previous = os.environ.get("DOCKER_CONFIG")
-    with tempfile.TemporaryDirectory() as empty_folder:
-        os.environ["DOCKER_CONFIG"] = empty_folder
+    names = ("DOCKER_CONFIG", "DOCKER_AUTH_CONFIG")
+    with tempfile.TemporaryDirectory() as folder:
+        # Without any entry, docker would turn to the system's keychain.
+        Path(folder, "config.json").write_text('{"auths": {"none.invalid": {}}}', encoding="ascii")
+        previous = {name: os.environ.pop(name) for name in names if name in os.environ}
+        os.environ["DOCKER_CONFIG"] = folder
         try:
             yield
         finally:
             del os.environ["DOCKER_CONFIG"]
-            if previous is not None:
-                os.environ["DOCKER_CONFIG"] = previous
+            os.environ.update(previous)

@@ -6,35 +6,41 @@ import os
 import secrets
 import tempfile
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from provision.access.swarm import node_name
+from provision.agent.docker.images import find_image
 from provision.agent.task import ModuleFailed
 from provision.cluster.act.steps import Action, CheckableAction
 from provision.cluster.cluster import Cluster
-from provision.cluster.connections.engines import engine_errors, manager_of
+from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
+from provision.cluster.images.availability import ask_registry
+from provision.cluster.images.names import add_name
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.push import LineProgress, nodes_without, push
 from provision.cluster.images.source import archive_source
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import FILE
 from provision.compose.stack import Stack
-from provision.errors import UsageError
+from provision.errors import MachineError, ProvisionError, UsageError
 from provision.resources import resource
 from provision.stacks import commands, project
 from provision.stacks.example_images import APPLETS as APPLETS
 from provision.stacks.example_images import (
     BUILT_TRAEFIK,
+    EARLIER_TRAEFIKS,
     OFFICIAL_TRAEFIK,
+    TRAEFIK_WHEEL,
     add_traefik_files,
     add_web_files,
 )
-from provision.stacks.image_lookup import REGISTRY_TIMEOUT
 from provision.stacks.planning.images import written_name
 from provision.stacks.request import DeployOptions
-from provision.stacks.specs import Row
+from provision.stacks.specs import Row, image_of
 from provision.stacks.traefik_inputs import PATHS, check_files, describe_dropped_files
+from provision.threads import ThreadPool
 
 _TRAEFIK_FILES = {
     "traefik-routes.yml": ("TRAEFIK_ROUTES",),
@@ -93,14 +99,27 @@ EXAMPLES: Mapping[str, Example] = {
 
 @dataclass(frozen=True, slots=True)
 class LoadImage(Action[Cluster]):
+    """Build an example's image. ``spare`` is an image on all nodes that serves if that fails."""
+
     example: Example
     progress: LineProgress
+    spare: str = ""
 
     def describe(self) -> str:
         return f"build {self.example.image}, and load it on the nodes"
 
     def run(self, cluster: Cluster, /) -> None:
-        load_image(cluster, self.example, self.progress)
+        try:
+            load_image(cluster, self.example, self.progress)
+        except (MachineError, UsageError) as error:
+            if not self.spare:
+                raise
+            self.progress("", f"warning: cannot build {self.example.image}: {error.message}")
+            self.progress("", _old_build_warning(self.spare, error.hint or "deploy again later"))
+
+
+def _old_build_warning(image: str, fix: str) -> str:
+    return f"warning: {image} may be a Traefik with a known bypass of authentication; {fix}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,13 +130,17 @@ class Deploy(CheckableAction[Cluster]):
     image: str
     options: DeployOptions
     progress: LineProgress
+    spare: str = ""
 
     def describe(self) -> str:
         return f"deploy stack {self.name}"
 
     def run(self, cluster: Cluster, /, *, check: bool = False) -> None:
         image = self.image
-        is_unbuilt = check and image == EXAMPLES[self.name].image and nodes_without(cluster, image)
+        if self.spare and not check and nodes_without(cluster, image):
+            image = self.spare
+        is_ours = image in (EXAMPLES[self.name].image, *EARLIER_TRAEFIKS)
+        is_unbuilt = check and is_ours and nodes_without(cluster, image)
         commands.deploy(
             cluster,
             _stack(cluster, self.name, image, check=check),
@@ -125,6 +148,20 @@ class Deploy(CheckableAction[Cluster]):
             lambda line: self.progress("", "dry run: " * check + line),
             built={image: None} if is_unbuilt else {},
         )
+        if self.name == "traefik" and image in (OFFICIAL_TRAEFIK, BUILT_TRAEFIK) and not check:
+            _add_earlier_names(cluster)
+
+
+def _add_earlier_names(cluster: Cluster) -> None:
+    """Give Traefik's image the names of earlier releases, where they mean no other build."""
+    image = image_of(_service(cluster, "traefik")["Spec"])
+    for name in EARLIER_TRAEFIKS:
+        lacking = nodes_without(cluster, name)
+        for node in lacking if len(lacking) == len(cluster.endpoints) else ():
+            with suppress(ProvisionError, ModuleFailed):  # The example does not need these names.
+                engine = engine_of(cluster, node)
+                if row := find_image(engine, image):
+                    add_name(engine, row["Id"], name)
 
 
 def plan(
@@ -146,30 +183,45 @@ def plan(
         )
     for warning in describe_dropped_files(running, os.environ) if running else ():
         progress("", warning)
-    image = os.environ.get(_IMAGE_VARIABLES[name])
-    if not image and name == "traefik":
+    image, spare = os.environ.get(_IMAGE_VARIABLES[name]), ""
+    if name == "traefik" and image in EARLIER_TRAEFIKS:
+        example = replace(example, image=image)
+        if len(nodes_without(cluster, image)) < len(cluster.endpoints):
+            progress("", _old_build_warning(image, "unset TRAEFIK_IMAGE to get a current one"))
+    elif name == "traefik" and not image:
         if reason := _why_not_official(cluster, running):
-            progress("", f"note: a third party's build replaces {OFFICIAL_TRAEFIK}: {reason}")
+            version = TRAEFIK_WHEEL.partition("==")[2]
+            note = f"a third party's build of Traefik {version} replaces {OFFICIAL_TRAEFIK}"
+            progress("", f"note: {note}: {reason}")
+            spare = _earlier_traefik(cluster, running)
         else:
             image = OFFICIAL_TRAEFIK
-    deploy = Deploy(name, image or example.image, options, progress)
+    deploy = Deploy(name, image or example.image, options, progress, spare)
     is_missing = deploy.image == example.image and nodes_without(cluster, example.image)
-    return [LoadImage(example, progress), deploy] if is_missing else [deploy]
+    return [LoadImage(example, progress, spare), deploy] if is_missing else [deploy]
+
+
+def _earlier_traefik(cluster: Cluster, running: Row | None) -> str:
+    """Return the image with which an earlier release deployed without any download, or ""."""
+    image = written_name(running) if running else EARLIER_TRAEFIKS[0]
+    return image if image in EARLIER_TRAEFIKS and not nodes_without(cluster, image) else ""
 
 
 def _why_not_official(cluster: Cluster, running: Row | None) -> str:
     """Return why the nodes cannot get Traefik's own image, or ""."""
-    is_running = running and written_name(running) == OFFICIAL_TRAEFIK
-    if is_running or not nodes_without(cluster, OFFICIAL_TRAEFIK):
+    if running and written_name(running) == OFFICIAL_TRAEFIK:
         return ""
-    if os.environ.get("PROVISION_PULL") == "never":
+    lacking = nodes_without(cluster, OFFICIAL_TRAEFIK)
+    if lacking and os.environ.get("PROVISION_PULL") == "never":
         return "PROVISION_PULL is never"
-    name, manager = manager_of(cluster)
-    try:
-        manager.waiting(REGISTRY_TIMEOUT).get(f"/distribution/{OFFICIAL_TRAEFIK}/json")
-    except ModuleFailed:
-        return f"{name} cannot get it from its registry"
-    return ""
+
+    def reason(node: str) -> str:
+        fault = ask_registry(engine_of(cluster, node), OFFICIAL_TRAEFIK).fault
+        return f"{node} cannot pull it, because {fault.value}" if fault else ""
+
+    # Workers may have no way out, although a manager has one.
+    with ThreadPool(16) as pool:
+        return next(filter(None, pool.map(reason, lacking)), "")
 
 
 def _service(cluster: Cluster, name: str) -> Row:

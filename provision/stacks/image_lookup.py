@@ -3,27 +3,21 @@
 from __future__ import annotations
 
 import posixpath
-import re
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from typing import Any
 
 from provision.agent.docker.images import content_of, find_image, read_progress
-from provision.agent.docker.registries import DOCKER_HUB, full_name, registry_of, split_name
-from provision.agent.engine_api import Engine, EngineError
+from provision.agent.docker.registries import split_name
+from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
-from provision.cluster.images.availability import Resolved
+from provision.cluster.images.availability import Fault, Resolved, ask_registry
 from provision.cluster.images.source import registry_digest
 from provision.stacks.nodes import Nodes
 from provision.stacks.snapshot import (
     Image,
 )
 from provision.stacks.specs import Row, repository
-
-REGISTRY_TIMEOUT = 20.0
-DENIED = re.compile(
-    r"unauthorized|denied|authenticat|authorization|auth credentials", re.IGNORECASE
-)
 
 
 def read_image(row: dict[str, Any], digest: str = "") -> Image:
@@ -53,24 +47,11 @@ def images_on_nodes(nodes: Nodes, names: Collection[str]) -> dict[str, dict[str,
 
 def resolve(nodes: Nodes, image: str) -> Resolved:
     """Ask an image's registry for its digest, through a manager."""
-    engine, path = (
-        nodes.manager.waiting(REGISTRY_TIMEOUT),
-        f"/distribution/{full_name(image)}/json",
-    )
     try:
-        return Resolved(
-            engine.request("GET", path, headers=nodes.login(image))["Descriptor"]["digest"]
-        )
+        login = nodes.login(image)
     except ModuleFailed as failure:
-        reason = failure.reason if isinstance(failure, EngineError) else failure.message
-        needs_login = getattr(failure, "status", 0) == 401 or DENIED.search(reason)
-    login = f"`docker login {registry_of(image)}`".replace(f" {DOCKER_HUB}", "")
-    advice = f"its registry asks for a login; run {login}, and deploy with --with-registry-auth"
-    if nodes.login(image):
-        advice = (
-            f"its registry refuses your login or lacks the image; run {login}, and deploy again"
-        )
-    return Resolved("", " ".join(reason.split()), advice if needs_login else "")
+        return Resolved("", failure.message, fault=Fault.NO_ANSWER)
+    return ask_registry(nodes.manager, image, login)
 
 
 def engine_with(nodes: Nodes, image: str) -> Engine | None:

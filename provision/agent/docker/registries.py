@@ -7,8 +7,10 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
-from typing import Any, Dict, Mapping, Optional, Tuple
+import sys
+from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Tuple
 
 from provision.agent import files, safe_path
 from provision.agent.task import ModuleFailed
@@ -86,33 +88,24 @@ class Credentials:
         """Return ``{"username": ..., "password": ...}``, ``{"identitytoken": ...}`` or None."""
         helper = self._helper(registry)
         if helper:
-            text = _run_credential_helper(helper, "get", registry)
-            credential = json.loads(text) if text else None
-            if not credential:
-                return None
-            if credential.get("Username") == "<token>":
-                return {"identitytoken": credential["Secret"]}
-            return {"username": credential["Username"], "password": credential["Secret"]}
-        for name, entry in (self._config.get("auths") or {}).items():
-            if registry_key(name) == registry:
-                return _decoded(entry)
-        return None
+            return _from_helper(helper, registry)
+        return _from_entries(self._config.get("auths"), registry)
 
     def get_all(self) -> Dict[str, Credential]:
         """Return the credentials of all registries, skipping credential helpers that fail."""
         names = [*(self._config.get("auths") or {}), *(self._config.get("credHelpers") or {})]
-        # A broken helper must not stop a build that does not use its registry.
         if self._config.get("credsStore"):
-            with contextlib.suppress(ModuleFailed, ValueError):
-                listing = _run_credential_helper(self._config["credsStore"], "list", "")
-                names.extend(json.loads(listing) or ())
-        credentials: Dict[str, Credential] = {}
-        for registry in sorted({registry_key(name) for name in names}):
-            with contextlib.suppress(ModuleFailed, ValueError):
-                credential = self.get(registry)
-                if credential:
-                    credentials[registry] = credential
-        return credentials
+            names.extend(_listed(self._config["credsStore"]))
+        return _collected(names, self.get)
+
+    def default_store(self) -> Optional[str]:
+        """Return the system's helper, which docker uses if the file says nothing about logins."""
+        if any(self._config.get(key) for key in ("auths", "credHelpers", "credsStore")):
+            return None
+        helper = "pass" if shutil.which("pass") else "secretservice"
+        if sys.platform == "darwin":
+            helper = "osxkeychain"
+        return helper if shutil.which(f"docker-credential-{helper}") else None
 
     def store(self, registry: str, credential: Mapping[str, str]) -> None:
         """Store a credential, in a helper program if the configuration names one."""
@@ -151,7 +144,9 @@ class Credentials:
 
     def _helper(self, registry: str) -> Optional[str]:
         helpers = self._config.get("credHelpers") or {}
-        return helpers.get(registry) or self._config.get("credsStore")
+        # An empty name exempts a registry from the general store.
+        helper: Optional[str] = helpers.get(registry, self._config.get("credsStore"))
+        return helper
 
     def _write(self) -> None:
         safe_path.make_directories(os.path.dirname(self._path) or ".", 0o700)
@@ -159,14 +154,36 @@ class Credentials:
         files.replace(self._path, text.encode(), mode=0o600)
 
 
+def find_login(registry: str) -> Optional[Credential]:
+    """Return the login that the user's `docker` sends to a registry. Raises ModuleFailed."""
+    login = _from_entries(_entries_of_environment(), registry)
+    if login:
+        return login
+    credentials = Credentials(default_path())
+    store = credentials.default_store()
+    if store is None:
+        return credentials.get(registry)
+    with contextlib.suppress(ModuleFailed):  # The user has not asked for this helper.
+        return _from_helper(store, registry)
+    return None
+
+
+def all_logins() -> Dict[str, Credential]:
+    """Return the user's logins by registry. Raises ModuleFailed if config.json is not valid."""
+    credentials = Credentials(default_path())
+    store = credentials.default_store()
+    names = [*_entries_of_environment(), *(_listed(store) if store else ())]
+    return {**credentials.get_all(), **_collected(names, find_login)}
+
+
 def login_header(image: str, path: Optional[str] = None) -> Dict[str, str]:
     """Return the header that authenticates the Engine to an image's registry.
 
     Parameters:
-        path: the path of config.json. Default: the user's own.
+        path: the path of a config.json to read in place of the user's own logins.
     """
     registry = registry_of(image)
-    credential = Credentials(path or default_path()).get(registry)
+    credential = Credentials(path).get(registry) if path else find_login(registry)
     if credential is None:
         return {}
     data = json.dumps(dict(credential, serveraddress=registry)).encode()
@@ -177,7 +194,7 @@ def build_login_header() -> Dict[str, str]:
     """Return the header with all credentials, because a build can pull from any registry."""
     logins = {
         registry: dict(credential, serveraddress=registry)
-        for registry, credential in Credentials(default_path()).get_all().items()
+        for registry, credential in all_logins().items()
     }
     if not logins:
         return {}
@@ -190,16 +207,72 @@ def default_path() -> str:
     return os.path.join(folder, "config.json")
 
 
+def _entries_of_environment() -> Dict[str, Any]:
+    """Return the entries of DOCKER_AUTH_CONFIG. As for docker, an invalid value has none."""
+    try:
+        return dict(json.loads(os.environ["DOCKER_AUTH_CONFIG"])["auths"])
+    except (KeyError, TypeError, ValueError):
+        return {}
+
+
+def _from_entries(entries: Optional[Mapping[str, Any]], registry: str) -> Optional[Credential]:
+    for name, entry in (entries or {}).items():
+        credential = _decoded(entry) if registry_key(name) == registry else None
+        if credential:
+            return credential
+    return None
+
+
 def _decoded(entry: Any) -> Optional[Credential]:
     if not isinstance(entry, dict):
         return None
-    if entry.get("identitytoken"):
-        return {"identitytoken": entry["identitytoken"]}
+    for key in ("identitytoken", "registrytoken"):
+        if entry.get(key):
+            return {key: entry[key]}
+    if entry.get("auth"):
+        try:
+            name, _, password = base64.b64decode(entry["auth"]).decode().partition(":")
+        except (TypeError, ValueError):
+            return None
+        return {"username": name, "password": password}
+    if entry.get("username"):
+        return {"username": entry["username"], "password": entry.get("password") or ""}
+    return None
+
+
+def _collected(
+    names: Iterable[str], find: Callable[[str], Optional[Credential]]
+) -> Dict[str, Credential]:
+    credentials: Dict[str, Credential] = {}
+    for registry in sorted({registry_key(name) for name in names}):
+        # A broken helper must not stop a build that does not use its registry.
+        with contextlib.suppress(ModuleFailed):
+            credential = find(registry)
+            if credential:
+                credentials[registry] = credential
+    return credentials
+
+
+def _listed(helper: str) -> List[str]:
+    """Return the registries for which a helper has logins, or none if it fails."""
     try:
-        name, _, password = base64.b64decode(entry["auth"]).decode().partition(":")
-    except (KeyError, ValueError):
+        return list(json.loads(_run_credential_helper(helper, "list", "")))
+    except (ModuleFailed, TypeError, ValueError):
+        return []
+
+
+def _from_helper(helper: str, registry: str) -> Optional[Credential]:
+    text = _run_credential_helper(helper, "get", registry)
+    try:
+        answer = json.loads(text or "{}") or {}
+        name, secret = answer.get("Username", ""), answer.get("Secret")
+    except (AttributeError, ValueError):  # The message omits the text, which may hold a secret.
+        raise ModuleFailed(f"docker-credential-{helper} get printed no JSON object") from None
+    if not secret:
         return None
-    return {"username": name, "password": password}
+    if name == "<token>":
+        return {"identitytoken": secret}
+    return {"username": name, "password": secret}
 
 
 def _run_credential_helper(helper: str, verb: str, text: str) -> str:

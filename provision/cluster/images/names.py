@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterable
 
 from provision.agent.docker.images import tag
-from provision.agent.docker.registries import split_name
+from provision.agent.docker.registries import full_name, split_name
 from provision.agent.engine_api import Engine
 from provision.compose.image_names import MAX_TAG_LENGTH
+
+PLAIN_LABEL = "provision.plain-image"
+"""On a service whose image got its build's tag only to outlast crashes. Listings omit that tag."""
 
 _DIGITS = 12
 
@@ -27,6 +31,12 @@ def is_version_of(name: str, image: str) -> bool:
     """Return whether ``version_name`` gives this name to a build of the image."""
     pattern = rf"{re.escape(version_name(image, ''))}[0-9a-f]{{{_DIGITS}}}"
     return re.fullmatch(pattern, name) is not None
+
+
+def push_mark(image: str) -> str:
+    """Return the second name of a pushed build for which services are waiting."""
+    name = full_name(image).removeprefix("docker.io/").removeprefix("library/")
+    return f"provision-pushed:{hashlib.sha256(name.encode()).hexdigest()[:_DIGITS]}"
 
 
 def add_name(engine: Engine, image: str, name: str) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import shutil
 import tempfile
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
@@ -15,9 +14,6 @@ from provision import hostport
 from provision.access.swarm import answering_manager
 from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
-from provision.agent.docker.service import with_digest
-from provision.agent.engine_api import Engine
-from provision.agent.task import ModuleFailed
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.common_steps import RunPlaybook
@@ -25,6 +21,7 @@ from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.credentials import certificates
 from provision.cluster.credentials.docker_tls import RENEW_BEFORE, TlsFiles
 from provision.cluster.gate.executor import Execution, execute
+from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.elf import own_architecture
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
@@ -205,23 +202,17 @@ def publish(
         target = registry.name(full_name(name))
         repository, tag = split_name(target)
         with engine_errors(registry.node):
-            before = _digest(engine, target)
+            before = ask_registry(engine, target).digest
             if check:
                 pushed = (images.find_same(engine, name, content) or {}).get("RepoDigests") or ()
-                is_new = not before or f"{repository}@{before.partition('@')[2]}" not in pushed
+                is_new = not before or f"{repository}@{before}" not in pushed
             else:
                 images.tag(engine, name, repository, tag)
                 has_sent = images.push(engine, target)
-                is_new = has_sent or not before or before != _digest(engine, target)
+                is_new = has_sent or not before or before != ask_registry(engine, target).digest
         outcome = "would be " * check + "pushed" if is_new else "already in the registry"
         progress(registry.node, f"{target}: {outcome}")
     return results
-
-
-def _digest(engine: Engine, image: str) -> str | None:
-    with suppress(ModuleFailed):
-        return with_digest(engine, image, {})
-    return None
 
 
 def _why_not_packed(cluster: Cluster, registry: Registry) -> str:

@@ -20,6 +20,7 @@ from provision.agent.spec import Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of
+from provision.cluster.images.availability import Fault, ask_registry
 from provision.cluster.images.names import plain_name, version_name
 from provision.cluster.images.oci import CHUNK, relay
 from provision.errors import TaskFailed, Unreachable, UsageError
@@ -83,17 +84,21 @@ class ImageSource:
     def is_in_registry(self) -> bool:
         """Return whether the images can also be pulled from a registry."""
         assert self.engine is not None
-        try:
-            for name in self.images:
-                if "@" in name:  # Only a pull gives an image this name.
-                    continue
-                if not (digest := registry_digest(self.engine, name)):
-                    return False
-                # The registry may have another image under this tag, or this one under another.
-                self.engine.get(f"/distribution/{_repository(name)}@{digest}/json")
-                self.engine.get(f"/distribution/{name}/json")
-        except ModuleFailed:
-            return False
+        for name in self.images:
+            if "@" in name:  # Only a pull gives an image this name.
+                continue
+            try:
+                digest = registry_digest(self.engine, name)
+            except ModuleFailed:
+                return False
+            if not digest:
+                return False
+            answer = ask_registry(self.engine, name)
+            if not answer.fault and answer.digest != digest:  # The tag has moved, or is not ours.
+                answer = ask_registry(self.engine, f"{_repository(name)}@{digest}")
+            # A limit ends by itself, while a copy would count as a pushed build from then on.
+            if answer.fault not in (None, Fault.RATE_LIMIT):
+                return False
         return True
 
 

@@ -184,6 +184,8 @@ class Engine:
         from paramiko import SSHException
         from requests.exceptions import RequestException
 
+        from provision.machines.docker.logins import Logins
+
         environment = {"DOCKER_HOST": self.address.url}
         if self.address.certificates:
             environment["DOCKER_TLS_VERIFY"] = "1"
@@ -195,6 +197,9 @@ class Engine:
             )
             # Otherwise REQUESTS_CA_BUNDLE would replace the CA of the Engine's certificate.
             new_client.api.trust_env = False
+            # The SDK has no public way to give logins to a build.
+            api: Any = new_client.api
+            api._auth_configs = Logins(api._auth_configs)
             return new_client
 
         try:

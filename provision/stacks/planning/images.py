@@ -6,12 +6,12 @@ digest, and a pushed or built one a tag of its own, which no registry has.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from provision.agent.docker.registries import full_name, is_id
 from provision.agent.docker.stack_specs import IMAGE_LABEL
-from provision.cluster.images.availability import Resolved
-from provision.cluster.images.names import is_version_of, plain_name, version_name
+from provision.cluster.images.availability import Fault, Resolved
+from provision.cluster.images.names import PLAIN_LABEL, is_version_of, plain_name, version_name
 from provision.cluster.placement.rules import allowed, candidates
 from provision.errors import TaskFailed
 from provision.stacks.planning.plan import Plan
@@ -19,16 +19,32 @@ from provision.stacks.request import Request
 from provision.stacks.snapshot import AskImage, AskRegistry, Image
 from provision.stacks.specs import Row, Spec, container, image_of, repository, short_name
 from provision.stacks.steps import Step
-from provision.stacks.steps.images import NameImage, SendImage
+from provision.stacks.steps.images import ForgetPush, NameImage, SendImage
 
 
 def _is_same_name(first: str, second: str) -> bool:
     return len({short_name(full_name(name.partition("@")[0])) for name in (first, second)}) == 1
 
 
+def _why_unknown(doubt: Fault) -> str:
+    return (
+        "the containerd image store does not tell pulled images from loaded ones, and "
+        f"{doubt.value}; `provision image push` marks an image as your own build"
+    )
+
+
 def written_name(spec: Row) -> str:
     """Return a service's image as its file names it."""
     return str((spec.get("Labels") or {}).get(IMAGE_LABEL) or image_of(spec))
+
+
+def pinned_name(spec: Row) -> str:
+    """Return the tag in a service's file if the service runs one exact image of it, or ""."""
+    image, written = image_of(spec), written_name(spec)
+    if "@" in written or is_id(written):
+        return ""
+    has_digest = "@" in image and _is_same_name(image, written)
+    return full_name(written) if has_digest or is_version_of(image, written) else ""
 
 
 class Images:
@@ -52,6 +68,8 @@ class Images:
                 rebuilt[name] = image_of(spec)
         for spec in specs:  # A service without a container cannot show that its build is outdated.
             container(spec)["Image"] = rebuilt.get(full_name(image_of(spec)), image_of(spec))
+            if self._runs(spec) and PLAIN_LABEL in self._snapshot.running[spec["Name"]]["Labels"]:
+                spec["Labels"][PLAIN_LABEL] = "true"
 
     def _runs(self, spec: Row) -> bool:
         old = self._snapshot.running.get(spec["Name"])
@@ -117,8 +135,12 @@ class Images:
             container(spec)["Image"] = image
         if self._policy != "auto":
             return
+        if "@" not in current and (doubt := self._doubt(name)) and self._is_everywhere(spec, name):
+            self._unpinned.setdefault(_why_unknown(doubt), set()).add(image)
+            return
         if "@" not in current and (version := self._local_build(spec, name)):
             container(spec)["Image"] = version
+            spec["Labels"][PLAIN_LABEL] = "true"
             return
         if "@" not in current and self._is_local(name) and self._is_trusted(spec, name):
             return
@@ -161,20 +183,37 @@ class Images:
             if (image := self._stored(c.image_id).get(c.node))
         ]
 
-    def _is_pulled(self, name: str, node: str, image: Image) -> bool:
+    def _objection(self, name: str, node: str, image: Image) -> Fault | None:
+        """Return why a node's image does not count as pulled, or None if it does."""
+        if not image.digest:
+            return Fault.MISSING
+        if node not in self._snapshot.containerd:
+            return None
         # The containerd store gives a digest to every image, so only the registry can confirm it.
-        if image.digest and node in self._snapshot.containerd:
-            return not self._resolved(f"{repository(name)}@{image.digest}").error
-        return bool(image.digest)
+        fault = self._resolved(f"{repository(name)}@{image.digest}").fault
+        # A limit ends by itself, while a build's tag would outlast it.
+        return None if fault is Fault.RATE_LIMIT else fault
+
+    def _objections(self, name: str) -> list[Fault]:
+        faults = (self._objection(name, *pair) for pair in self._stored(name).items())
+        return [fault for fault in faults if fault]
 
     def _is_local(self, name: str) -> bool:
-        return not all(self._is_pulled(name, *pair) for pair in self._stored(name).items())
+        return bool(self._objections(name))
+
+    def _doubt(self, name: str) -> Fault | None:
+        """Return the registry's fault if nothing else makes an image count as local."""
+        objections = self._objections(name)
+        return objections[0] if objections and Fault.MISSING not in objections else None
+
+    def _is_everywhere(self, spec: Row, name: str) -> bool:
+        needed = set(allowed(self._snapshot.layout, spec)) & set(self._snapshot.engines)
+        return needed <= self._stored(name).keys()
 
     def _is_trusted(self, spec: Row, name: str) -> bool:
         """Return whether the nodes' image counts. A worker must not choose what others run."""
-        snapshot, holders = self._snapshot, self._stored(name).keys()
-        needed = set(allowed(snapshot.layout, spec)) & set(snapshot.engines)
-        return bool(holders & set(snapshot.managers)) or needed <= holders
+        is_on_manager = any(node in self._stored(name) for node in self._snapshot.managers)
+        return is_on_manager or self._is_everywhere(spec, name)
 
     def _local_build(self, spec: Row, name: str) -> str:
         """Return the tag for the build that was pushed under a name, or ""."""
@@ -182,6 +221,11 @@ class Images:
             return ""
         contents = {image.content for image in self._stored(name).values()}
         if len(contents) == 1 and self._is_trusted(spec, name):
+            if doubt := self._doubt(name):
+                self._plan.warn_of_image(
+                    f"{name} counts as your own build from now on, because {doubt.value}; if it "
+                    "comes from there, deploy with `--resolve-image always` once that is solved"
+                )
             return self._build(name, *contents)
         effect = (
             "keeps its build" if spec["Name"] in self._snapshot.running else "has no fixed build"
@@ -205,7 +249,7 @@ class Images:
         today = {image.content for image in self._stored(name).values()}
         running = sorted(self._running(spec["Name"]), key=lambda row: row[2].content in today)
         for node, identity, image in running[:1]:
-            if self._is_pulled(name, node, image):
+            if not self._objection(name, node, image):
                 return f"{image_of(spec)}@{image.digest}"
             return self._build(name, image.content, identity)
         return ""
@@ -242,6 +286,7 @@ class Images:
     def deliveries(self, specs: Iterable[Row]) -> Iterator[Step]:
         """Yield the steps that bring builds to the nodes that may run them."""
         snapshot, wanted = self._snapshot, dict[str, set[str]]()
+        specs = list(specs)
         for spec in specs:
             if image_of(spec) in self._builds or is_version_of(image_of(spec), written_name(spec)):
                 wanted.setdefault(image_of(spec), set()).update(allowed(snapshot.layout, spec))
@@ -269,6 +314,17 @@ class Images:
                     )
             if version in built:
                 yield NameImage(version, built[version])
+        yield from map(ForgetPush, self._settled_names(specs))
+
+    def _settled_names(self, specs: Collection[Row]) -> list[str]:
+        """Return the names that get another image, and for which no other service is waiting."""
+        planned = {spec["Name"] for spec in specs}
+        updated = [s for s in specs if s["Name"] in self._snapshot.running and not self._runs(s)]
+        exact = {pinned_name(spec): image_of(spec) for spec in updated if pinned_name(spec)}
+        for other in (row["Spec"] for row in self._snapshot.objects.services):
+            if other["Name"] not in planned and exact.get(pinned_name(other)) != image_of(other):
+                exact.pop(pinned_name(other), None)
+        return sorted(exact)
 
     def _known_build(self, version: str) -> tuple[str, list[str]]:
         """Return the content of an earlier deployment's build, and its plain name."""

@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from provision.agent.docker.images import find_image, find_same
-from provision.agent.engine_api import EngineError
+from provision.agent.engine_api import Engine, EngineError
 from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.layers import push_missing_layers
-from provision.cluster.images.names import add_name
+from provision.cluster.images.names import add_name, push_mark
 from provision.cluster.images.source import ImageSource
 from provision.cluster.survey.changes import Effect
 from provision.errors import TaskFailed
@@ -76,6 +76,24 @@ class NameImage(Step):
             with engine_errors(node):
                 if find_image(engine, self.version):
                     add_name(engine, self.version, self.name)
+
+
+@dataclass(frozen=True)
+class ForgetPush(Step):
+    """Remove the mark of a push, so that a forced update does not undo a later rollback."""
+
+    name: str
+    reports_itself = True
+
+    def describe(self) -> str:
+        return ""
+
+    def run(self, nodes: Nodes) -> None:
+        def forget(engine: Engine) -> None:
+            if find_image(engine, push_mark(self.name)):
+                engine.delete(f"/images/{push_mark(self.name)}")
+
+        nodes.ask_engines(forget)
 
 
 @dataclass(frozen=True)

@@ -6,6 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from provision.cluster.images import registry
+from provision.cluster.images.availability import Resolved
 from provision.cluster.images.push import Pushed
 from provision.cluster.images.source import ImageSource
 from tests.unit.safeguards.test_dry_runs import pack
@@ -44,7 +45,7 @@ def test_a_dry_run_needs_a_registry_and_sends_nothing(lab, archive):
 def test_a_dry_run_compares_the_digest_in_the_registry(monkeypatch, digest, outcome):
     monkeypatch.setattr(registry, "push", Mock(return_value=[Pushed("n1", "already present")]))
     monkeypatch.setattr(registry, "engine_of", Mock())
-    monkeypatch.setattr(registry, "with_digest", lambda _, name, __: f"{name}@{digest}")
+    monkeypatch.setattr(registry, "ask_registry", lambda *_: Resolved(digest))
     image = {"RepoDigests": ["hub:5000/new@a", "elsewhere/new@b"]}
     monkeypatch.setattr(registry.images, "find_same", Mock(return_value=image))
     source, progress = ImageSource({"new:1": "content"}, 1, "here"), Mock()

@@ -11,7 +11,6 @@ from provision.cluster.images import programs
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.errors import MachineError, UsageError
 from provision.stacks import example_images
-from provision.stacks.example_images import conda_traefik
 
 
 def arm_program(*, is_dynamic):
@@ -58,15 +57,6 @@ def test_a_later_package_provides_a_library(tmp_path_factory, install):
         programs.add_packages(Tree(), ["tool"], tmp_path_factory.mktemp("debs"))
     programs.add_packages(tree := Tree(), ["tool", "liba", "libb"], tmp_path_factory.mktemp("debs"))
     assert sorted(tree.files) == ["/usr/lib/liba", "/usr/lib/libb", "/usr/lib/tool"]
-
-
-def test_only_the_known_build_of_traefik_is_accepted(tmp_path, install):
-    assert conda_traefik(tmp_path) is None
-    install("mamba", "echo offline; exit 1")
-    assert conda_traefik(tmp_path) is None
-    install("mamba", 'mkdir -p "$5/bin"; echo other > "$5/bin/traefik"')
-    with pytest.raises(MachineError, match="does not have the SHA-256 checksum"):
-        conda_traefik(tmp_path)
 
 
 @pytest.mark.parametrize("cpu", ["x86_64", "aarch64"])
