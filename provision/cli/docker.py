@@ -18,7 +18,8 @@ def command(ctx: click.Context, /, arguments: tuple[str, ...]) -> int:
     """Run `docker` against a manager of the swarm.
 
     Uses the `docker` client on this machine, or, if it has none, the manager's own client over SSH.
-    Input, output, and the exit code are those of `docker`.
+    Input, output, and the exit code are those of `docker`. `service update --force` also gives the
+    service the build that `provision image push` has sent for it.
 
     \b
     Examples:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -12,7 +13,7 @@ from collections.abc import Sequence
 from provision import processes
 from provision.access.swarm import node_name
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.engine_api import Engine
+from provision.agent.engine_api import Engine, segment
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
@@ -20,6 +21,17 @@ from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.connections.reach import shell
 from provision.cluster.machine import shell_env
 from provision.errors import TaskFailed, UsageError
+from provision.stacks.pushed_builds import image_for_forced_update
+from provision.terminal import clean
+
+_SWITCHES = {
+    *("--debug", "--detach", "--force", "--help", "--init", "--no-healthcheck"),
+    *("--no-resolve-image", "--quiet", "--read-only", "--rollback", "--tls", "--tlsverify"),
+    *("--tty", "--with-registry-auth"),
+}
+"""The options of `docker` and `docker service update` that take no value."""
+_LEFT_ALONE = {"--image", "--rollback", "--help", "-h", "--host", "-H", "--context", "-c"}
+"""With these, the user chooses the image, updates nothing, or means another swarm."""
 
 
 def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
@@ -31,7 +43,54 @@ def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
     Raises:
         MachineError: no manager answers.
     """
-    return _run_on(cluster, *manager_of(cluster), arguments)
+    node, manager = manager_of(cluster)
+    return _run_on(cluster, node, manager, _with_pushed_build(cluster, manager, arguments))
+
+
+def _with_pushed_build(
+    cluster: Cluster, manager: Engine, arguments: Sequence[str]
+) -> Sequence[str]:
+    """Add the build from `image push` to the arguments of `service update --force`."""
+    options, words = _parse(arguments)
+    is_forced = options.get("--force", "0").lower() in ("1", "t", "true")
+    is_update = [text for _, text in words[:2]] == ["service", "update"] and len(words) == 3
+    if not (is_update and is_forced) or options.keys() & _LEFT_ALONE:
+        return arguments
+    with engine_errors():
+        service = manager.find(f"/services/{segment(words[2][1])}")
+        if service is None:  # Docker reports that in its own words.
+            return arguments
+        image = image_for_forced_update(cluster, manager, service["Spec"], _say)
+    if not image:
+        return arguments
+    start = words[1][0] + 1
+    return [*arguments[:start], f"--image={image}", "--no-resolve-image", *arguments[start:]]
+
+
+def _parse(arguments: Sequence[str]) -> tuple[dict[str, str], list[tuple[int, str]]]:
+    """Return the options of `docker service update`, and its other words with their positions."""
+    options: dict[str, str] = {}
+    words: list[tuple[int, str]] = []
+    remaining = enumerate(arguments)
+    for position, text in remaining:
+        name, equals, value = text.partition("=")
+        if text == "--":
+            words += remaining
+        elif not text.startswith("-"):
+            words.append((position, text))
+        elif equals:
+            options[name] = value
+        elif name in _SWITCHES or re.fullmatch("-[Ddhqt]+", name):
+            options[name] = "true"
+        elif re.match("-[Ddqt]*[cHluw].", name):  # The value follows the letter.
+            options[name[:2]] = name[2:]
+        else:
+            options[name] = next(remaining, (0, ""))[1]
+    return options, words
+
+
+def _say(line: str) -> None:
+    sys.stderr.write(f"{clean(line)}\n")  # The standard output is that of docker.
 
 
 def run_in_service(

@@ -31,6 +31,7 @@ from provision.cluster.act.steps import Action
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.errors import TaskFailed, UsageError
+from provision.terminal import clean
 
 Spec = dict[str, Any]
 
@@ -158,6 +159,8 @@ def update(
         spec = copy.deepcopy(spec) if replicas is None else _with_replicas(replicas, spec)
         apply_settings(settings, spec, engine)
         task = spec["TaskTemplate"]
+        if pushed:
+            task["ContainerSpec"]["Image"] = pushed
         if resolve_image:
             image = task["ContainerSpec"]["Image"]
             task["ContainerSpec"]["Image"] = with_digest(engine, image, credentials(spec))
@@ -171,6 +174,8 @@ def update(
 
     with _locked_manager() as engine:
         service = find_service(engine, name)
+        keeps_name = "image" not in settings and not resolve_image
+        pushed = _pushed_build(engine, service["Spec"]) if force and keeps_name else ""
         spec = change(service["Spec"])
         if spec == service["Spec"]:
             click.echo(f"{name}: nothing to change")
@@ -179,6 +184,17 @@ def update(
         if not detach:
             _wait(engine, [service], timeout)
     click.echo(f"{name}: updated")
+
+
+def _pushed_build(engine: Engine, spec: Spec) -> str:
+    from provision.stacks.pushed_builds import image_for_forced_update
+
+    def say(line: str) -> None:
+        click.echo(clean(line), err=True)
+
+    ctx = click.get_current_context()
+    check = context.settings(ctx).check
+    return image_for_forced_update(open_cluster(ctx), engine, spec, say, check=check)
 
 
 @alias("provision service rollback")

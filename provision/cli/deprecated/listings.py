@@ -18,7 +18,6 @@ from provision.cli.deprecated.alias import (
     find_service,
     manager,
     node_names,
-    service_names,
     task_name,
 )
 from provision.cli.output import table
@@ -188,7 +187,7 @@ def _service_row(service: dict[str, Any]) -> Row:
         "running": status.get("RunningTasks", 0),
         "desired": status.get("DesiredTasks", 0),
         "completed": status.get("CompletedTasks", 0),
-        "image": _image(spec["TaskTemplate"]),
+        "image": _image(spec["TaskTemplate"], spec),
         "ports": _ports(service.get("Endpoint")),
         "update": (service.get("UpdateStatus") or {}).get("State", ""),
         "max_per_node": (spec["TaskTemplate"].get("Placement") or {}).get("MaxReplicas", 0),
@@ -229,7 +228,8 @@ def _show_tasks(
 
 def _task_rows(engine: Engine, filters: Filters) -> list[Row]:
     """Return tasks by service and slot, with the newest of each slot first."""
-    nodes, services = node_names(engine), service_names(engine)
+    nodes, specs = node_names(engine), {row["ID"]: row["Spec"] for row in engine.get("/services")}
+    services = {identity: spec["Name"] for identity, spec in specs.items()}
     tasks = engine.get("/tasks", {"filters": filters})
     tasks.sort(key=lambda task: task["CreatedAt"], reverse=True)
     tasks.sort(
@@ -247,7 +247,7 @@ def _task_rows(engine: Engine, filters: Filters) -> list[Row]:
                 "id": task["ID"],
                 "name": name,
                 "earlier": bool(rows) and rows[-1]["name"] == name,
-                "image": _image(task["Spec"]),
+                "image": _image(task["Spec"], specs.get(task["ServiceID"], {})),
                 "node": nodes.get(task.get("NodeID", ""), ""),
                 "desired": task.get("DesiredState", ""),
                 "state": status.get("State", ""),
@@ -274,8 +274,15 @@ def _age(timestamp: str) -> str:
     return "less than a second ago"
 
 
-def _image(task_spec: dict[str, Any]) -> str:
-    return str(task_spec.get("ContainerSpec", {}).get("Image", "")).partition("@")[0]
+def _image(task_spec: dict[str, Any], service_spec: dict[str, Any]) -> str:
+    """Return a task's image without the digest or the suffix that only pins it."""
+    from provision.agent.docker.stack_specs import IMAGE_LABEL
+    from provision.cluster.images.names import PLAIN_LABEL, is_version_of
+
+    image = str(task_spec.get("ContainerSpec", {}).get("Image", "")).partition("@")[0]
+    labels = service_spec.get("Labels") or {}
+    written = str(labels.get(IMAGE_LABEL, image))
+    return written if PLAIN_LABEL in labels and is_version_of(image, written) else image
 
 
 def _ports(endpoint: dict[str, Any] | None) -> str:

@@ -16,6 +16,7 @@ from provision.cli.operation import gated, open_cluster
 from provision.cli.output import progress, steps
 from provision.cli.shape_options import pairs
 from provision.errors import UsageError
+from provision.terminal import clean
 
 
 @click.command("push")
@@ -52,6 +53,9 @@ def push(
 
     IMAGE is the name of an image on this machine or on a manager of the cluster, or an archive from
     `docker save` or `provision image pack`. Nodes that already have the image are skipped.
+
+    Services stay on their earlier build until you deploy their stack, or run `provision docker
+    service update --force SERVICE`.
     """
     from provision.cluster.act.steps import Step
     from provision.cluster.cluster import Cluster
@@ -59,14 +63,15 @@ def push(
     from provision.cluster.gate.lock import nodes_locked
     from provision.cluster.images.push import Pushed, nodes_of
     from provision.cluster.images.registry import registry_of
-    from provision.cluster.images.source import image_sources
+    from provision.cluster.images.source import ImageSource, image_sources
     from provision.cluster.images.steps import PushImages
+    from provision.stacks.pushed_builds import record_push
 
     if to_registry and (force or pattern != "all"):
         raise UsageError("--registry cannot be used with --nodes or --force")
     exit_code = 0
 
-    def report(results: list[Pushed]) -> None:
+    def report(cluster: Cluster, source: ImageSource, results: list[Pushed]) -> None:
         nonlocal exit_code
         for result in results:
             if result.error is not None:
@@ -77,13 +82,29 @@ def push(
             counts = {outcome: outcomes.count(outcome) for outcome in _OUTCOMES}
             summary = [f"{count} {outcome}" for outcome, count in counts.items() if count]
             click.echo(", ".join(summary))
+        contents = source.images
+        if to_registry:
+            registry = registry_of(cluster)
+            contents = {registry.name(name): content for name, content in contents.items()}
+        nodes = [result.node for result in results if result.error is None]
+        for name, services in record_push(cluster, contents, nodes, check=check).items():
+            how = "with `--resolve-image always`" if to_registry else "again"
+            note = (
+                f"note: the earlier build of {name} stays in use by {', '.join(services)}; deploy "
+                f"the stack {how}, or run `provision docker service update --force SERVICE`"
+            )
+            # Scripts read the summary from the last line of the standard output.
+            click.echo(clean(note), err=True)
 
     cluster = open_cluster(ctx)
     target_in = registry_of if to_registry else partial(nodes_of, pattern=pattern)
 
     def plan(cluster: Cluster) -> list[Step]:
         target, sources = target_in(cluster), image_sources(cluster, images)
-        return [PushImages(s, target, force, progress, report).bound(cluster) for s in sources]
+        pushes = (
+            PushImages(s, target, force, progress, partial(report, cluster, s)) for s in sources
+        )
+        return [action.bound(cluster) for action in pushes]
 
     pushes = plan(cluster)  # Refuse bad input before any wait.
     with nullcontext(cluster) if check else nodes_locked(cluster, partial(progress, "")) as current:
