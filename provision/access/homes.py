@@ -171,6 +171,10 @@ class Copy:
     def is_remote(self) -> bool:
         return not (self.is_local or self.is_unreadable)
 
+    @property
+    def is_tmpfs(self) -> bool:
+        return not self.is_local and self.path == "tmpfs"
+
     def __str__(self) -> str:
         size = f"{self.size >> 20:,} MiB" if self.size >> 23 else f"{self.size:,} bytes"
         date = f"{datetime.fromtimestamp(self.modified, UTC):%Y-%m-%d %H:%M:%S} UTC"

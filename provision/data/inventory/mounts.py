@@ -99,6 +99,8 @@ def _decide(snapshot: Snapshot, node: str, source: str, uses: Sequence[Use]) -> 
     left_out = Result.MISSING if is_included else Result.UNPROTECTED
     if copy.is_unreadable:
         return Result.MISSING if any(use.is_service for use in uses) else left_out, copy.path
+    if copy.is_tmpfs and not uses:
+        return Result.SKIPPED, "empty"
     if not copy.is_local:
         return left_out, f"not on the node's disk ({copy.path}); a dump can save it"
     if source not in snapshot.copies[node]:

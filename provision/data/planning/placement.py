@@ -72,8 +72,11 @@ class Group:
     @classmethod
     def of(cls, snapshot: Snapshot, first: Home) -> Group:
         mounted = {n: {s for s in own if own[s].is_remote} for n, own in snapshot.copies.items()}
+        remote = mounted.pop(first.node, set())
         # The node may be the file server of all others.
-        remote = mounted.pop(first.node, set()) | set.intersection(*mounted.values() or [set()])
+        for source in set.intersection(*mounted.values() or [set()]):
+            if not any(snapshot.copy(node, source).is_tmpfs for node in mounted):
+                remote.add(source)
 
         def whole(home: Home) -> Home:
             spec = snapshot.specs.get(home.service)

@@ -30,8 +30,8 @@ from provision.cluster.placement import rules
 from provision.cluster.placement.rules import allowed, at_home, candidates
 from provision.errors import UsageError
 from provision.stacks.planning.carry_over import is_carried_over
+from provision.stacks.planning.known_data import homes_of, other_leaders, refuse_silent_holders
 from provision.stacks.planning.plan import Plan
-from provision.stacks.planning.volume_options import missing_externals
 from provision.stacks.planning.volumes import kept_volumes
 from provision.stacks.specs import STOPPED, binds, changes, container, is_within, overlapping, ports
 from provision.stacks.steps.data import CloseHome, CreateFolder, SetHome
@@ -233,8 +233,8 @@ class Placement:
         used = [*read_only(spec), *data_of(spec)]
         writers = [h for h in self._chosen.values() if self._snapshot.overlapping(h.data, used)]
         nodes = [own.node] if own else allowed(self._layout, spec)
-        leaders = [*writers, *self._other_leaders(spec)]
-        leader = next((home for home in leaders if home.node in nodes), None)
+        others = other_leaders(self._snapshot, spec, self._former(spec), self._deployed)
+        leader = next((home for home in (*writers, *others) if home.node in nodes), None)
         if self._is_settled_job(spec):  # Any update would run it again.
             self.nodes[name] = []
             return self._snapshot.running[name]
@@ -263,19 +263,6 @@ class Placement:
         self.nodes[name] = nodes
         return at_home(spec) if own else spec
 
-    def _other_leaders(self, spec: Spec) -> list[Home]:
-        """Return the homes from other files and stacks whose data a service uses."""
-        snapshot, used = self._snapshot, [*read_only(spec), *data_of(spec)]
-        last = snapshot.last_node(self._former(spec))
-        return [
-            home
-            for home in self._layout.records.values()
-            if home.service not in self._deployed and last in ("", home.node)
-            if any(snapshot.contains(data, source) for data in home.data for source in used)
-            if home.node in dict(self._layout.labeled(home.service))
-            if home.node in snapshot.silent or home.is_on(home.node, self._copies)
-        ]
-
     def _is_settled_job(self, spec: Spec) -> bool:
         """Return whether a job is unchanged, and runs or has finished."""
         old = self._snapshot.live.get(spec["Name"])
@@ -303,6 +290,12 @@ class Placement:
     def _home(self, spec: Spec) -> Home | None:
         name, permitted, wanted = spec["Name"], allowed(self._layout, spec), data_of(spec)
         copies = {n: {s: own[s] for s in wanted if s in own} for n, own in self._copies.items()}
+        on_disk = {s for own in copies.values() for s, copy in own.items() if copy.is_local}
+        # Where a disk below /run/media is not mounted, its path is a part of a tmpfs.
+        copies = {
+            node: {s: copy for s, copy in own.items() if not (copy.is_tmpfs and s in on_disk)}
+            for node, own in copies.items()
+        }
         remote = {s for own in copies.values() for s, copy in own.items() if not copy.is_local}
         if not (data := sorted(wanted.keys() - remote)):
             return None
@@ -318,13 +311,17 @@ class Placement:
         elif not (node := self._first_node(spec, data, copies, permitted)):
             return None
         for source in data if node in copies else ():
-            self._check_silent(spec, source, node)
+            if not any(other.node == node for other in self._homes_of([source])):
+                refuse_silent_holders(self._snapshot, spec, self._former(spec), source)
             self._check_elsewhere(spec, source, node, copies)
         if name in self._layout.specs and self._snapshot.last_node(name) not in ("", node):
             self.moving.append(name)
         home = Home(name, node, "", data)
         self.new_homes.append(SetHome(home, {s: wanted[s] for s in data if node in copies}))
         return home
+
+    def _homes_of(self, data: Sequence[str]) -> list[Home]:
+        return homes_of(self._snapshot, self._copies, self._chosen.values(), data)
 
     def _is_unused(self, home: Home) -> bool:
         """Return whether a home's data is intact, but nothing was ever written to it."""
@@ -363,44 +360,6 @@ class Placement:
                 CloseHome(name, node, row["ID"]) for node, row in layout.labeled(name)
             ]
         return is_intact
-
-    def _check_silent(self, spec: Spec, source: str, node: str) -> None:
-        """Refuse a home for data that is new to a service, and that a silent node has."""
-        snapshot, name = self._snapshot, spec["Name"]
-        holders = snapshot.silent_holders(source)
-        if source in missing_externals(snapshot, spec):
-            holders = holders or list(snapshot.silent)
-        holders = [other for other in holders if other in allowed(self._layout, spec)]
-        running = self._layout.specs.get(self._former(spec))
-        is_in_use = running and snapshot.overlapping([source], data_of(running, disposable=True))
-        record = self._layout.records.get(name)
-        is_reserved = record and not record.data
-        is_settled = any(home.node == node for home in self._homes_of([source]))
-        if not holders or is_in_use or is_reserved or is_settled:
-            return
-        way = f"; to start without that data, run `provision cluster home {name} --node NODE` first"
-        raise UsageError(
-            f"nothing was changed, because the data of service {name} in {source} may be on "
-            f"{', '.join(holders)}, which does not answer",
-            hint="run `provision status` to repair that node, and deploy again"
-            + ("" if running else way),
-        )
-
-    def _homes_of(self, data: Sequence[str]) -> list[Home]:
-        """Return the homes that have all of some data, under whatever service's name."""
-        snapshot, in_use = self._snapshot, self._layout.in_use()
-        removed = [
-            home
-            for home in self._layout.records.values()
-            if home.service not in self._layout.specs and home.token
-            if home.is_on(home.node, self._copies)
-            if any(snapshot.has_files(home.node, source) for source in home.data)
-        ]
-        return [
-            home
-            for home in (*self._chosen.values(), *in_use, *removed)
-            if all(any(snapshot.contains(own, source) for own in home.data) for source in data)
-        ]
 
     def _check_elsewhere(self, spec: Spec, source: str, node: str, copies: Copies) -> None:
         """Refuse or name a source whose files are not on the node that a service gets."""

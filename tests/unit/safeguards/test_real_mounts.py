@@ -109,10 +109,13 @@ def test_a_move_refuses_a_node_whose_volume_leads_elsewhere(disks):
 
 @pytest.mark.parametrize("path", ["/var/lib/docker/volumes/old/_data", "/run/media/me/disk"])
 def test_data_below_a_system_folder_gets_a_home_and_a_backup(lab, repository, path):
+    for machine in lab.machines.values():
+        machine.write("proc/mounts", f"disk / ext4\ntmpfs {machine.root}/run tmpfs\n")
     lab[2].path(path).mkdir(parents=True)
+    lab[2].write("proc/mounts", "disk / ext4\n")
     lab.deploy(db=DB | {"volumes": [f"{path}:/data"]})
     put(lab)
-    lab.run("cluster backup")
+    assert f"not saved: folder {path}" not in lab.run("cluster backup")
     (lab[2].path(path) / "precious").unlink()
     lab.run("cluster restore --service shop_db --yes")
     assert ("precious" in seen(lab), lab.running()[0].machine.index) == (True, 2)
