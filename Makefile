@@ -16,6 +16,7 @@ DATA_TESTS := cluster/test_data.py cluster/existing/test_carried_volumes.py faul
 	cluster/workloads/test_edits.py::test_edits_on_one_node_lose_no_row_and_add_no_writer \
 	cluster/test_upgrade.py::test_a_cluster_backup_comes_back_with_its_homes_and_releases
 SCALED_TESTS = $(shell grep -rl --include='*.py' mark.scaled tests/unit)
+ROOT_TESTS = $(shell grep -rlE --include='test_*.py' 'mark\.(root|owners)\b' tests)
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
@@ -33,7 +34,7 @@ PYTEST_ON_NODES = $(WITH_ENGINE) $(PYTHON) -m pytest -n $(NODE_WORKERS) --dist l
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo down test test-data test-fast test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
+.PHONY: help demo down test test-data test-root test-fast test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
 	bench-roles bench-tables clean lock record-release node-image prerequisites test-prerequisites
 
 help: ## List all targets
@@ -61,11 +62,16 @@ test: test-prerequisites ## Run the linters, and all tests but the slow ones
 		tests/edits tests/integration tests/compat tests/differential tests/contract tests/unit
 
 test-data: node-image ## Run the slow tests that protect data; CI runs them after `make test`
-	$(PYTEST_ON_NODES) -m long $(addprefix tests/integration/,$(DATA_TESTS))
+	$(PYTEST_ON_NODES) -m long $(addprefix tests/integration/,$(DATA_TESTS)) tests/edits
+
+test-root: ## Run the few tests that need root; CI runs them last
+	@[ "$$(id -u)" -eq 0 ] || { echo 'error: these tests need root; run `make test-root` as root' >&2; exit 2; }
+	$(MAKE) node-image
+	$(PYTEST_ON_NODES) -m "root or owners" $(ROOT_TESTS)
 
 test-long: node-image ## Run the slow tests; AREA=cluster/consul selects some, and AGAIN=unfinished or AGAIN=failed continues
 	PROVISION_TEST_FULL_SIZE=yes $(PYTEST_ON_NODES) -m "long or scaled" --progress=reports/test-long.json --again=$(AGAIN) \
-		$(if $(AREA),$(addprefix tests/integration/,$(AREA)),tests/integration tests/compat tests/differential $(SCALED_TESTS))
+		$(if $(AREA),$(addprefix tests/integration/,$(AREA)),tests/integration tests/compat tests/differential tests/edits $(SCALED_TESTS))
 
 test-differential: node-image ## Compare modules and Compose files with the reference on SCALE times as many, random inputs
 	DIFFERENTIAL_SCALE=$(SCALE) $(PYTEST_ON_NODES) -m differential --timeout 0 tests/integration/agent tests/differential

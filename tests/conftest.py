@@ -40,6 +40,14 @@ if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
 _failed_steps: dict[Path, str] = {}
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    for marker in (
+        "root: only root can run the test; `make test-root` does, and other users skip it",
+        "owners: as root, the inputs also have files of other users; `make test-root` runs it",
+    ):
+        config.addinivalue_line("markers", marker)
+
+
 def pytest_collection_finish() -> None:
     gc.freeze()  # Otherwise, every full collection of garbage walks through all tests.
 
@@ -54,6 +62,8 @@ def pytest_runtest_makereport(item: pytest.Item):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker("root") and os.geteuid() != 0:
+        pytest.skip("only root can run this; see `make test-root`")
     if step := _failed_steps.get(item.path):
         pytest.skip(f"the scenario has failed at {step}")
     # urlopen keeps the proxies of its first call, which may be those of an earlier test.
@@ -65,9 +75,14 @@ def pytest_unconfigure() -> None:
 
 
 class SharedNodesScheduling(LoadFileScheduling):  # type: ignore[misc]  # xdist has no types
-    """Run each file on one worker. Keep the files in agent/docker together: they share nodes."""
+    """Run each file on one worker, because its tests share a cluster.
+
+    The files in agent/docker share theirs with each other. Simulated edits share nothing.
+    """
 
     def _split_scope(self, nodeid: str) -> str:
+        if nodeid.startswith("tests/edits/"):
+            return nodeid
         folder = "tests/integration/agent/docker/"
         return folder if nodeid.startswith(folder) else nodeid.partition("::")[0]
 

@@ -159,9 +159,8 @@ def _recap_counts(output: str) -> dict[str, dict[str, int]]:
 def _folder_content(work: Path, scratch: Path) -> dict[str, Any]:
     """Return a description of each file and folder by its relative path."""
     entries: dict[str, Any] = {}
-    for path in sorted(work.rglob("*")):
-        status = path.lstat()
-        mode = f"{stat.S_IMODE(status.st_mode):04o}"
+    for path, bits in _opened(work):
+        mode = f"{bits:04o}"
         name = str(path.relative_to(work))
         if path.is_symlink():
             entries[name] = {"link": str(path.readlink()).replace(str(scratch), "SCRATCH")}
@@ -170,6 +169,26 @@ def _folder_content(work: Path, scratch: Path) -> dict[str, Any]:
         else:
             entries[name] = {"mode": mode, "content": _file_content(path, scratch)}
     return entries
+
+
+def _opened(folder: Path) -> Iterator[tuple[Path, int]]:
+    """Yield everything below a folder with its mode, and make it readable for its owner.
+
+    A case may leave a mode such as 0640 on a folder, which only root could enter.
+    """
+    for path in sorted(folder.iterdir()):
+        mode = path.lstat().st_mode
+        bits = stat.S_IMODE(mode)
+        if stat.S_ISDIR(mode):
+            path.chmod(bits | stat.S_IRWXU)
+            yield path, bits
+            yield from _opened(path)
+        elif stat.S_ISREG(mode) and not os.access(path, os.R_OK):
+            path.chmod(bits | stat.S_IRUSR)
+            yield path, bits
+            path.chmod(bits)  # Another hard link has the same mode.
+        else:
+            yield path, bits
 
 
 def _file_content(path: Path, scratch: Path) -> list[str]:

@@ -13,7 +13,7 @@ from tests.differential.folder import OWNERS, file, folder, link
 from tests.differential.tasks import local_tasks
 from tests.differential.trees import FILES, FOLDERS, LINKS, MISSING, Rooted, Tree, mostly, paths
 
-pytestmark = pytest.mark.differential
+pytestmark = [pytest.mark.differential, pytest.mark.owners]
 
 flags = st.booleans()
 dests = trees.with_slash(paths(FILES, FOLDERS, LINKS, MISSING))

@@ -10,7 +10,7 @@ from tests.differential.comparison import Example, generated
 from tests.differential.editor_inputs import DIFFERENCES, check, flag, one, places, sometimes, texts
 from tests.differential.folder import file
 
-pytestmark = pytest.mark.differential
+pytestmark = [pytest.mark.differential, pytest.mark.owners]
 
 LINES = (
     *("a=1", "a=1", "a=2", "b=2", "#a=0", " a=1", "a=1 ", "", " ", "EOF", "10.0.0.1 node1"),

@@ -12,7 +12,7 @@ from tests.differential.differences.files import DIFFERENCES, KNOWN
 from tests.differential.folder import OWNERS, file, folder, link
 from tests.differential.trees import FILES, FOLDERS, LINKS, MISSING, Rooted, Tree, mostly, paths
 
-pytestmark = pytest.mark.differential
+pytestmark = [pytest.mark.differential, pytest.mark.owners]
 
 anything = paths(FILES, FOLDERS, LINKS, MISSING)
 times = mostly(st.sampled_from(["201901020304.05", "now", "preserve"]), st.just("yesterday"))
@@ -85,7 +85,7 @@ def test_a_listed_difference_exists(machine, tmp_path, difference):
     assert compare(Rooted(machine, tree), tree, difference.example, returned, KNOWN) is difference
 
 
-@pytest.mark.skipif(len(OWNERS) == 1, reason="only root can give a folder to another user")
+@pytest.mark.root
 def test_a_refused_hard_link_replaces_nothing(machine, world):
     world.reset({"f": file(), "d": folder(owner=OWNERS[-1]), "d/f": file(b"precious")})
     before = world.snapshot()

@@ -12,7 +12,7 @@ from tests.differential.differences.find import DIFFERENCES, KNOWN
 from tests.differential.folder import FUTURE, PAST, file
 from tests.differential.trees import FILES, FOLDERS, LINKS, MISSING, Rooted, Tree, mostly, paths
 
-pytestmark = pytest.mark.differential
+pytestmark = [pytest.mark.differential, pytest.mark.owners]
 
 flags = st.booleans()
 logs = st.builds(

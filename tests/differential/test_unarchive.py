@@ -14,7 +14,7 @@ from tests.differential.comparison import Example, compare, generated
 from tests.differential.differences.unarchive import DIFFERENCES, keeps_promise
 from tests.differential.folder import FUTURE, OWNERS, PAST, Entry, Folder, file, folder, link
 
-pytestmark = pytest.mark.differential
+pytestmark = [pytest.mark.differential, pytest.mark.owners]
 
 COMMANDS = {
     "tar": "tar --sort=name -cf",

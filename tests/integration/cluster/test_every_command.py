@@ -210,13 +210,11 @@ def test_files_and_playbooks_reach_a_node(lab, tmp_path):
     assert lab("ssh 1 cat /etc/motd") == lab("machine ssh @1 cat /root/motd")
 
 
-def test_a_folder_of_a_node_is_mounted(lab, tmp_path):
-    if not os.access("/dev/fuse", os.W_OK):  # Without udev, only root may use it.
-        assert (
-            "fuse"
-            in lab.run("machine", "mount", f"{lab.node(1)}:/root", str(tmp_path), expect=1).stderr
-        )
-        pytest.skip("not run, because this user cannot open /dev/fuse")
+def test_a_folder_of_a_node_is_mounted_if_the_user_may_use_fuse(lab, tmp_path):
+    if not os.access("/dev/fuse", os.W_OK):  # machine/test_mount.py covers the mount as root.
+        result = lab.run("machine", "mount", f"{lab.node(1)}:/root", str(tmp_path), expect=1)
+        assert "fuse" in result.stderr
+        return
     lab(f"machine mount @1:/root {tmp_path}")
     try:
         assert lab.node(1) in (tmp_path / "motd").read_text()

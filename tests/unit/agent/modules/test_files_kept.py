@@ -80,7 +80,7 @@ def test_the_root_directory_is_never_removed(call):
     assert "root directory" in call("file", path="//", state="absent", check=True)["msg"]
 
 
-@pytest.mark.skipif(len(OWNERS) == 1, reason="only root can give files away")
+@pytest.mark.root
 @pytest.mark.parametrize(
     ("module", "args"),
     [
