@@ -350,8 +350,8 @@ def no_such_cluster(store: ClusterStore) -> NoSuchCluster:
     if os.path.exists(store.directory / PLATFORMS_FILE):  # noqa: PTH110 - it never raises
         return NoSuchCluster(
             f"cluster '{store.name}' has only the containers of a scenario, and no nodes",
-            hint="use `provision ssh PLATFORM`, `run`, `play` or `down`; a test with --release "
-            "creates nodes",
+            hint="use `provision ssh PLATFORM`, `scp`, `run`, `play`, `verify --no-builtin` or "
+            "`down`; a test with --release creates nodes",
         )
     is_declared = False
     with suppress(DataError):  # The file may be irrelevant, because --cluster has priority.

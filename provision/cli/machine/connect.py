@@ -61,11 +61,16 @@ def scp(
 
     SOURCE and TARGET are local paths or MACHINE:PATH.
     """
+    from provision.cluster.connections import platforms
     from provision.cluster.connections.login_choice import fall_back
     from provision.cluster.connections.node_ssh import NO_CONNECTION
     from provision.cluster.connections.reach import run
     from provision.cluster.machine.transfer import copy_command
+    from provision.machines.store import ClusterStore
 
+    store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
+    if (code := platforms.copy(store, source, target)) is not None:
+        return code
     machines: list[ClusterMachine] = []
 
     def find(name: str) -> ClusterMachine:

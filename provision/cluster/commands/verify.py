@@ -11,10 +11,10 @@ from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from provision.access.agent_nodes import UnreachableNodes
-from provision.access.view import Finding
+from provision.access.view import ClusterView, Finding
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.status import (
     Explanations,
@@ -24,9 +24,13 @@ from provision.cluster.commands.status import (
     node_rows,
     note_stopped,
 )
+from provision.cluster.connections.platforms import view_with_platforms
 from provision.cluster.images.probe import build_probe_image
 from provision.cluster.node_variables import declared_variables
 from provision.errors import ProvisionError, UsageError
+from provision.machines.docker import guests
+from provision.machines.places import PLATFORMS_FILE
+from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 
 if TYPE_CHECKING:
@@ -57,7 +61,8 @@ def verify(
     Parameters:
         started: called before the checks, with the number of checks per area and the nodes' status.
         all_pairs: test every pair of nodes, instead of a few peers per node.
-        builtin: run provision's own checks, too. Without them, nodes need no Docker or Consul.
+        builtin: run provision's own checks, too. Without them, nodes need no Docker or Consul,
+            and the kept containers of a scenario count as nodes.
         groups: more groups that contain all nodes, for the tests in ``paths``. They are not stored.
 
     Raises:
@@ -74,6 +79,35 @@ def verify(
                 f"cannot add the nodes to the group {group!r}",
                 hint="name one group, such as web; repeat --group for more",
             )
+    store = ClusterStore(workspace, name)
+    platforms = [] if builtin else list(guests.recorded(store))
+
+    def run_suite(view: ClusterView | None, **options: Any) -> Verdict:
+        from provision.verify import run
+
+        verdict = run.verify(
+            name,
+            view if view and not platforms else view_with_platforms(store, view),
+            report=report,
+            keyword=keyword,
+            junit=junit,
+            json_report=json_report,
+            paths=paths,
+            tracebacks=tracebacks,
+            ssh_config=store.ssh_config,
+            **options,
+        )
+        if os.environ.get("GITHUB_ACTIONS"):
+            _annotate(verdict.results)
+        return verdict
+
+    if platforms and not store.state_file.exists():
+        return run_suite(
+            None,
+            areas=(),
+            started=lambda sizes: started(sizes, ()),
+            inventory=partial(_inventory_of_platforms, store, groups),
+        )
     cluster = Cluster.open(workspace, name)
     cluster.require_machines()
     rows = node_rows(cluster)
@@ -94,7 +128,6 @@ def verify(
         image_build = executor.submit(build_image)
         # This imports pytest while the thread above connects to the nodes.
         from provision.verify.run import AREAS
-        from provision.verify.run import verify as run_suite
 
         nodes = answers.result()
         explanations = Explanations(nodes)
@@ -109,7 +142,6 @@ def verify(
             for fault in lasting_faults("swarm", node.name)
         ]
         verdict = run_suite(
-            cluster.name,
             replace(
                 view,
                 is_lasting=lambda check, subject: bool(lasting_faults(check, subject)),
@@ -120,25 +152,27 @@ def verify(
             areas=[area for area in AREAS if builtin and (area != "consul" or view.has_consul)],
             prepare=lambda: swarm_faults or image_build.result(),
             started=lambda sizes: started(sizes, nodes),
-            report=report,
-            keyword=keyword,
-            junit=junit,
-            json_report=json_report,
-            paths=paths,
-            tracebacks=tracebacks,
-            ssh_config=cluster.store.ssh_config,
-            inventory=partial(_inventory, cluster, [node.name for node in view.nodes], groups),
+            inventory=partial(_inventory, cluster, platforms, groups),
         )
-        if os.environ.get("GITHUB_ACTIONS"):
-            _annotate(verdict.results)
         image_build.result()
         return verdict
 
 
-def _inventory(cluster: Cluster, nodes: Sequence[str], groups: Sequence[str]) -> Inventory:
+def _inventory(cluster: Cluster, platforms: Sequence[str], groups: Sequence[str]) -> Inventory:
     inventory = cluster.inventory()
+    if platforms:
+        inventory.add_group("all", platforms)
     for group in groups:
-        inventory.add_group(group, nodes)
+        inventory.add_group(group, [*(node.name for node in cluster.nodes), *platforms])
+    return inventory
+
+
+def _inventory_of_platforms(store: ClusterStore, groups: Sequence[str]) -> Inventory:
+    from provision.inventory import load_inventory
+
+    inventory = load_inventory([str(store.directory / PLATFORMS_FILE)])
+    for group in groups:
+        inventory.add_group(group, guests.recorded(store))
     return inventory
 
 

@@ -61,16 +61,27 @@ def record(store: ClusterStore, images: Mapping[str, str]) -> None:
     store.write_file(store.directory / PLATFORMS_FILE, json.dumps({"all": {"hosts": hosts}}))
 
 
+def container_of(store: ClusterStore, name: str) -> str | None:
+    """Return the container of a kept platform, given the platform's name or that of its node."""
+    platforms = recorded(store)
+    if name in platforms:
+        return name_of(store.name, name)
+    if store.state_file.exists():  # The numbers are those of real nodes.
+        return None
+    for number, platform in enumerate(platforms, 1):
+        if name in (str(number), f"{store.name}-node-{number}"):
+            return name_of(store.name, platform)
+    return None
+
+
 def log_in(store: ClusterStore, name: str, command: Sequence[str]) -> int | None:
     """Run a shell or a command on a kept platform. Return None if it has no container."""
-    platforms = recorded(store)
-    if not store.state_file.exists():  # Otherwise, the numbers are those of nodes.
-        name = {str(n): platform for n, platform in enumerate(platforms, 1)}.get(name, name)
-    if name not in platforms:
+    container = container_of(store, name)
+    if container is None:
         return None
     mode = "-it" if sys.stdin.isatty() and not command else "-i"
     line = " ".join(command) or 'exec "$(command -v bash || echo sh)"'
-    argv = ["docker", "exec", mode, name_of(store.name, name), "sh", "-c", line]
+    argv = ["docker", "exec", mode, container, "sh", "-c", line]
     return processes.run(argv, stdin=processes.INHERIT).returncode
 
 
