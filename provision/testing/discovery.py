@@ -59,9 +59,21 @@ def find_tests(
 
 
 def _for_nodes(files: list[Path], folder: Path, note: Callable[[str], object]) -> list[Path]:
-    """Return the files that are meant for nodes, or all if pytest gives no answer."""
+    """Return the files that are meant for nodes, or may be."""
     if not files:
         return []
+    selected = _ask_pytest(files, folder)
+    if selected is None:  # The application's own code may hang or crash when it is imported.
+        from provision.testing.node_tests import may_use_nodes
+
+        note(f"pytest cannot list the tests in {folder}, so their text decides which of them run")
+        root = folder.resolve()
+        return [file for file in files if may_use_nodes(root, root / file.relative_to(folder))]
+    return selected
+
+
+def _ask_pytest(files: list[Path], folder: Path) -> list[Path] | None:
+    """Return the files whose tests use nodes, or None if pytest gives no answer."""
     root = folder.resolve()
     with tempfile.TemporaryDirectory(prefix="provision-test-") as scratch:
         answer = Path(scratch, "answer.json")
@@ -78,8 +90,7 @@ def _for_nodes(files: list[Path], folder: Path, note: Callable[[str], object]) -
             )
         if answer.exists():
             return list(itertools.compress(files, json.loads(answer.read_bytes())))
-    note(f"all tests in {folder} run, because pytest cannot list them; select some with --tests")
-    return files
+    return None
 
 
 def files_in(folder: Path) -> list[Path]:

@@ -71,7 +71,7 @@ class _Collection:
     """A pytest plugin that keeps the tests and fixtures of a folder.
 
     pytest has no public way to get the definitions of fixtures. If the private one changes, this
-    program fails, and all tests run.
+    program fails, and the source text decides.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -257,6 +257,11 @@ def _calls_provision(node: ast.AST) -> bool:
         case ast.Name(id="testinfra_hosts"):
             return True
     return any(map(_calls_provision, ast.iter_child_nodes(node)))
+
+
+def may_use_nodes(folder: Path, file: Path) -> bool:
+    """Return whether a file in a folder of tests may use nodes, without importing anything."""
+    return _Collection(folder).is_for_nodes(file)
 
 
 def main(folder: Path, answer: Path, *files: Path) -> None:

@@ -25,7 +25,12 @@ from provision.machines.store import ClusterStore
 from provision.testing.molecule.config import Config, merged
 from provision.testing.molecule.containers import Containers
 from provision.testing.molecule.images import Images
-from provision.testing.molecule.platforms import Platform, missing_packages, of_host
+from provision.testing.molecule.platforms import (
+    Platform,
+    doubtful_packages,
+    missing_packages,
+    of_host,
+)
 from provision.testing.tools import show
 from provision.transport.pool import SessionPool
 
@@ -229,9 +234,7 @@ class ScenarioInventory:
                     user = str(given.get("ansible_ssh_user", variables["ansible_user"]))
                     user = user if re.fullmatch(r"[\w.-]+", user) else "root"
                     package = "python3-apt" if for_ansible else ""
-                    missing = missing_packages(self._config, platform) if removes_packages else []
-                    if missing:
-                        show(f"note: {platform.name} runs without {', '.join(missing)}")
+                    missing = self._packages_to_remove(platform) if removes_packages else []
                     values = (_hostname(platform), hosts, user, package, " ".join(missing))
                     _set_up(cluster, sessions, node.name, *values)
                     cluster.store.write_file(mark, "")
@@ -243,6 +246,17 @@ class ScenarioInventory:
                     variables["ansible_user"] = given.get("ansible_user", "root")
                 self._lead(platform.name, variables)
         self._save()
+
+    def _packages_to_remove(self, platform: Platform) -> list[str]:
+        """Return the packages that a stand-in loses, and tell the user how it differs."""
+        if missing := missing_packages(self._config, platform):
+            show(f"note: {platform.name} runs without {', '.join(missing)}")
+        if doubtful := doubtful_packages(self._config, platform):
+            show(
+                f"warning: {platform.name} has {', '.join(doubtful)}, which {platform.image} may "
+                "lack; pull that image to test on it"
+            )
+        return missing
 
     def _lead(self, name: str, variables: dict[str, Any]) -> None:
         self._nodes[name] |= _other_spellings(variables, self._variables.get(name, {})) | variables

@@ -36,6 +36,10 @@ _SYSTEMD_VALUE = re.compile(
 )
 _CONTAINER_DRIVERS = ("containers", "default", "delegated", "docker", "podman")
 _BASE_IMAGE = re.compile(r"([^/]*[.:][^/]*/)?(.*library/)?(debian|ubuntu)([:@][^/]*)?")
+_MINIMAL_IMAGE = re.compile(
+    r"([^/]*[.:][^/]*/)?(geerlingguy/docker-debian\d+-ansible|robertdebock/debian)([:@][^/]*)?"
+)
+"""Common images for tests that add none of the following packages to the official ones."""
 _ONLY_ON_SERVERS = ("cron", "cron-daemon-common", "locales", "logrotate")
 _NOT_IN_BASE_IMAGES = (
     "busybox-static", "curl", "iptables", "iputils-ping", "kmod", "less", "lsb-release", "xz-utils",
@@ -110,7 +114,20 @@ def of_host(name: str, variables: Mapping[str, Any], release: str | None) -> Pla
 
 
 def missing_packages(config: Config, platform: Platform) -> list[str]:
-    """Return the packages of a container node that the platform's image is assumed to lack."""
+    """Return the packages of a container node that the platform's image is known to lack."""
+    return _unexpected_packages(config, platform) if _is_known(platform.image) else []
+
+
+def doubtful_packages(config: Config, platform: Platform) -> list[str]:
+    """Return the packages of a container node that the platform's image may have or lack."""
+    return [] if _is_known(platform.image) else _unexpected_packages(config, platform)
+
+
+def _is_known(image: str) -> bool:
+    return bool(_BASE_IMAGE.fullmatch(image) or _MINIMAL_IMAGE.fullmatch(image))
+
+
+def _unexpected_packages(config: Config, platform: Platform) -> list[str]:
     settings = platform.settings
     if not settings.get("image") or config.get("driver.name", "default") not in _CONTAINER_DRIVERS:
         return []

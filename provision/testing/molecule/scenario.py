@@ -86,9 +86,6 @@ class Scenario:
         )
         self.inventory.declare(groups)
         self._verifier = settings.get("verifier.name", "ansible")
-        if self._verifier not in _VERIFIERS:
-            hint = did_you_mean(self._verifier, _VERIFIERS) or "use ansible or testinfra"
-            raise settings.error(f"there is no verifier {self._verifier!r}", hint)
         self._tests = self.folder / settings.get("verifier.directory", "tests")
         self.variables |= {
             "MOLECULE_DEPENDENCY_NAME": settings.get("dependency.name", "galaxy"),
@@ -165,11 +162,13 @@ class Scenario:
         sequence = self._config.words("scenario.test_sequence") or _SEQUENCE
         is_used = any(entry.startswith("verify") for entry in sequence)
         is_supported = self._verifier in ("ansible", "testinfra")
-        if is_used and not is_supported and self._config.get("verifier.enabled", True):
-            raise self._config.error(
-                f"the verifier {self._verifier} is not supported",
-                "add --no-tests to run the other steps, or --tests PATH to use testinfra",
-            )
+        if is_supported or not is_used or not self._config.get("verifier.enabled", True):
+            return
+        hint = "add --no-tests to run the other steps, or --tests PATH to use testinfra"
+        if self._verifier in _VERIFIERS:
+            raise self._config.error(f"the verifier {self._verifier} is not supported", hint)
+        hint = did_you_mean(self._verifier, _VERIFIERS) or hint
+        raise self._config.error(f"there is no verifier {self._verifier!r}", hint)
 
     def _molecule_variables(self) -> dict[str, str]:
         file = self.project / os.environ.get("MOLECULE_ENV_FILE", ".env.yml")

@@ -99,7 +99,8 @@ def test_each_remote_host_of_an_inventory_leads_to_a_node():
         ("image: 'debian:12'", "", {"cron", "curl"}),
         ("image: 'registry.example/library/ubuntu'", "# cron", {"cron", "curl"}),
         ("image: 'debian:12'", "RUN apt-get install cron", {"curl"}),
-        ("image: acme/debian, pre_build_image: true", "RUN apt-get install cron", {"cron"}),
+        ("image: robertdebock/debian, pre_build_image: true", "RUN apt-get install cron", {"cron"}),
+        ("image: 'geerlingguy/docker-debian12-ansible:latest'", "", {"cron"}),
         ("box: debian/bookworm64", "", set()),
     ],
 )

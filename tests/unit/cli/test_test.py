@@ -161,14 +161,21 @@ def test_only_tests_for_nodes_are_collected(tmp_path, monkeypatch) -> None:
     assert find_tests(Path("site.yml"), ["tests"]) == ["tests"]
 
 
-@pytest.mark.parametrize(
-    ("conftest", "expected"), [("1 / 0", "tests/test_web.py"), ("import os; os._exit(0)", "tests")]
-)
-def test_a_failed_collection_hides_no_test(tmp_path, monkeypatch, conftest, expected) -> None:
+def test_a_crash_of_the_collection_hides_no_test(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    write_tests(HELPERS | {f"tests/{name}_test.py": text for name, text in FOR_NODES.items()})
+    write_tests({"tests/a_test.py": "import os; os._exit(0)\ndef test_it(host): ..."})
+    notes = []
+    assert find_tests(Path("site.yml"), (), notes.append) == [Path("tests")]
+    assert "pytest cannot list" in str(notes)
+
+
+@pytest.mark.parametrize("conftest", ["1 / 0", "import os; os._exit(0)"])
+def test_a_failed_collection_hides_no_test(tmp_path, monkeypatch, conftest) -> None:
     monkeypatch.chdir(tmp_path)
     write_tests({"tests/conftest.py": conftest, "tests/test_web.py": "def test_it(host): ..."})
     write_tests({"tests/test_shop.py": "def test_it(): ..."})
-    assert find_tests(Path("site.yml"), ()) == [Path(expected)]
+    assert find_tests(Path("site.yml"), ()) == [Path("tests/test_web.py")]
 
 
 def test_collecting_does_not_see_the_selected_cluster(tmp_path, monkeypatch) -> None:
