@@ -111,8 +111,8 @@ def revoke(
 
     Raises:
         UsageError: the person has no access, or the cluster is imported.
-        MachineError: Consul is unhealthy, so nothing was changed, or its secrets could not be
-            replaced. Run the same command again.
+        MachineError: the access is revoked, but Consul's secrets could not be replaced. Run the
+            same command again.
     """
 
     def plan(execution: Execution) -> list[Step]:
@@ -120,7 +120,7 @@ def revoke(
         old = Grants(execution.store).find(person)
         update = _update(execution, restarts=True)
         if rotate and not update.silent:  # Otherwise, this run ends before the rotation.
-            _require_rotatable(execution, person)
+            _warn_unless_rotatable(execution, person)
         actions = [_Revoke(old), update, _EndRevocation(old, rotate)]
         return execution.bind(actions, terminal_only=True)
 
@@ -130,16 +130,17 @@ def revoke(
     return result
 
 
-def _require_rotatable(execution: Execution, person: str) -> None:
+def _warn_unless_rotatable(execution: Execution, person: str) -> None:
+    """A fault of Consul is no reason to leave a person's access to the nodes in place."""
     consul_tls.require_key(execution.cluster)
     try:
         consul_rotation.plan(execution.operation(ConsulOperation), "certs", authority=True)
     except MachineError as error:
-        error.hint = (
-            f"{error.hint}; to lock {person} out of SSH and Docker now, use --no-rotate, and run "
-            "`provision consul rotate` later for `certs --authority`, `tokens` and `gossip`"
+        execution.progress(
+            "",
+            f"warning: {person} loses SSH and Docker, but Consul's secrets cannot be replaced "
+            f"until Consul is repaired: {error.message}",
         )
-        raise
 
 
 def _update(execution: Execution, *, restarts: bool) -> _UpdateNodes:
@@ -244,7 +245,15 @@ class _EndRevocation(Action[Operation]):
         findings = nodes_accepting(cluster, self.grant) or _unfinished(operation)
         if self.rotate and not findings:
             consul = ConsulOperation(cluster, operation.sessions, progress, operation.subscribers)
-            consul_rotation.every_secret(consul)
+            try:
+                consul_rotation.every_secret(consul)
+            except MachineError as error:
+                again = (
+                    f"{self.grant.name} has lost SSH and Docker, but still knows Consul's secrets, "
+                    "so run the same command again afterward"
+                )
+                error.hint = f"{error.hint}; {again}" if error.hint else again
+                raise
         if not findings:
             Grants(cluster.store).forget(self.grant)
         return AccessChange(cluster, self.grant, findings)

@@ -275,7 +275,6 @@ INVALID_STATES = {
     ),
     "not a version of Consul": ([declare("consul_version: newest")], [REPLACE, "up"]),
     "cannot be 'wide'": ([declare(f"{MTU_VARIABLE}: wide")], [REPLACE, "bootstrap"]),
-    "use --no-rotate": ([grant_access, break_consul], ["cluster revoke ann --rotate"]),
     "machine start lab-node-3": (
         [stop_a_worker],
         [*CONFIGURE, "machine regenerate-certs --force --client-certs lab-node-1"],
