@@ -62,12 +62,19 @@ def install(ctx: click.Context, /, node: str | None) -> None:
 def status(ctx: click.Context, /, as_json: bool) -> int:
     """Show Prometheus's targets and alerts.
 
-    The exit code is 2 if a target is down or an alert is firing. Pending alerts do not count.
+    The exit code is 2 if a target is down or an alert is firing. Pending alerts do not count, and
+    BackupsStopped counts only if you have set monitoring_backup_hours.
     """
     from provision.cluster.commands.monitoring import monitoring_status
     from provision.verify.checks.monitoring import jobs_of
 
     state = monitoring_status(settings(ctx).workspace, settings(ctx).cluster)
+    if state.suspicions:
+        click.echo(
+            "warning: backups may have stopped; set monitoring_backup_hours to the longest time "
+            "between your backups, and this command fails when one is overdue",
+            err=True,
+        )
     if as_json:
         document = {
             "prometheus": state.prometheus.name,

@@ -12,6 +12,7 @@ from provision.access.view import NoAnswer, Node
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.data import last_backup
+from provision.cluster.node_variables import declared_variables
 from provision.cluster.operation import Operation
 from provision.cluster.planning import engines
 from provision.cluster.survey import docker
@@ -39,19 +40,29 @@ class MonitoringStatus:
 
     Parameters:
         health: the error of each job by node, or "" if the job works.
+        has_backup_limit: whether the user has set ``monitoring_backup_hours``. Its default only
+            guesses the schedule of backups.
     """
 
     prometheus: Node
     health: Mapping[str, Mapping[str, str]]
     alerts: Sequence[Alert]
+    has_backup_limit: bool = True
+
+    @property
+    def suspicions(self) -> list[Alert]:
+        """Return the firing alerts that are only warnings."""
+        if self.has_backup_limit:
+            return []
+        return [a for a in self.alerts if a.name == "BackupsStopped" and a.state == "firing"]
 
     @property
     def healthy(self) -> bool:
-        """Return whether all nodes provide their metrics and no alert is firing."""
+        """Return whether all nodes provide their metrics and no alert shows a fault."""
         expected_jobs = monitoring.jobs_of(self.prometheus)
-        return all(
-            jobs.get(job) == "" for jobs in self.health.values() for job in expected_jobs
-        ) and not any(alert.state == "firing" for alert in self.alerts)
+        errors = [jobs.get(job) for jobs in self.health.values() for job in expected_jobs]
+        faults = [a for a in self.alerts if a.state == "firing" and a not in self.suspicions]
+        return all(error == "" for error in errors) and not faults
 
 
 def plan_installation(operation: Operation, node: str | None) -> list[Step]:
@@ -155,7 +166,8 @@ def monitoring_status(workspace: Path, name: str) -> MonitoringStatus:
     except NoAnswer as error:
         hint = "run `provision monitoring install` to install it again, on this or another node"
         raise MachineError(str(error), hint=hint) from error
-    return MonitoringStatus(prometheus, health, alerts)
+    has_backup_limit = "monitoring_backup_hours" in declared_variables(cluster, prometheus.name)
+    return MonitoringStatus(prometheus, health, alerts, has_backup_limit)
 
 
 def _saved_prometheus_node(cluster: Cluster) -> Node | None:
