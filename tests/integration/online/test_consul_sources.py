@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import hashlib
 import json
+import ssl
 import subprocess
 import threading
 import zipfile
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -122,6 +124,29 @@ def test_a_requested_version_prevents_the_fallback(servers: Servers) -> None:
 def test_a_server_cannot_replace_the_pinned_release(servers: Servers) -> None:
     assert "3020eea3fdfd" in servers.play(expect=2, consul_version="2.0.3")
     assert servers.version() == ""
+
+
+def test_a_mirror_with_tls_may_have_its_own_build(servers: Servers, tmp_path: Path) -> None:
+    address, certificate, key = default_address(), tmp_path / "cert.pem", tmp_path / "key.pem"
+    request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=mirror"]
+    request += ["-addext", f"subjectAltName=IP:{address}", "-out", certificate, "-keyout", key]
+    subprocess.run(request, check=True, capture_output=True)
+    trusted = "/usr/local/share/ca-certificates/mirror.crt"
+    servers.on(f"echo '{certificate.read_text()}' >{trusted} && update-ca-certificates")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    handler = partial(SimpleHTTPRequestHandler, directory=str(servers.folder))
+    with ThreadingHTTPServer((address, 0), handler) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        url = f"https://{address}:{server.server_port}"
+        try:
+            output = servers.play(consul_version="2.0.3", consul_release_url=url)
+        finally:
+            server.shutdown()
+    assert "is not HashiCorp's file" in output
+    assert "2.0.3" in servers.version()
+    servers.on("rm /usr/local/bin/consul")
 
 
 def test_the_probe_is_retried(servers: Servers) -> None:

@@ -337,13 +337,14 @@ def test_each_node_has_its_own_token_and_each_seed_its_own_id() -> None:
 
 def test_a_download_is_checked_against_the_users_hash_the_pinned_one_or_the_servers_list() -> None:
     def checksum(version: str, **more: Any) -> Any:
-        more |= {"ansible_facts": {"architecture": "x86_64"}, "consul_release_url": "https://m"}
+        more |= {"ansible_facts": {"architecture": "x86_64"}}
         return value("consul_zip_checksum", consul_chosen_version=version, **more)
 
     default = value("consul_default_version")
     assert re.fullmatch("[0-9a-f]{64}", checksum(default))
     assert checksum(default, consul_checksums={f"consul_{default}_linux_amd64.zip": "ab"}) == "ab"
-    assert checksum("1.22.7") == "https://m/1.22.7/consul_1.22.7_SHA256SUMS"
+    assert checksum(default, consul_release_url="http://m") == checksum(default)
+    assert checksum("1.22.7", consul_release_url="http://m").endswith("consul_1.22.7_SHA256SUMS")
 
 
 def test_the_official_url_replaces_a_remembered_mirror() -> None:
