@@ -102,6 +102,7 @@ class TaskContext:
         if self.opened is None:
             connection = self.connection
             self.opened = self.run.sessions.get(connection.target, connection.become)
+            self.run.note_machine(connection.target, self.opened)
         return self.opened
 
     def reconnect(self) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -27,6 +28,7 @@ from provision.runner.variables.layers import Layers
 from provision.templating import Scope, Templar
 from provision.templating.filters.mappings import combine
 from provision.transport.session import Session, Sessions
+from provision.transport.target import Target
 
 
 class RunState:
@@ -40,6 +42,7 @@ class RunState:
         failed, unreachable: Hosts that take no part in later plays.
         would_change: Hosts for which check mode has reported a change.
         might_change: Hosts on which check mode has left other work undone, such as a command.
+        has_run_tasks: A task has run that does more than gather facts.
         canceled: Set when the user aborts the run, which ends all waiting.
         pending_handlers: Notified handlers that have not run, in this run or in earlier ones.
         loaded: Task files and roles that includes have loaded.
@@ -78,6 +81,7 @@ class RunState:
             read_only=options.check,
         )
         self.no_play_had_hosts = True
+        self.has_run_tasks = False
         self.unknown_names: set[str] = set()
         self._limited = inventory.limit(options.limit) if options.limit else None
         self.canceled = threading.Event()
@@ -100,6 +104,7 @@ class RunState:
         self._subscribers = tuple(subscribers)
         self._publish_lock = threading.RLock()
         self._used_sessions: set[Session] = set()
+        self._is_controller: dict[Target, bool] = {}
         self._warnings: set[tuple[str, Location | None]] = set()
         self.refresh_groups()
 
@@ -200,6 +205,17 @@ class RunState:
             is_new = session not in self._used_sessions
             self._used_sessions.add(session)
         return is_new
+
+    def note_machine(self, target: Target, session: Session) -> None:
+        """Record whether a session leads to this machine, which its host name tells."""
+        if target not in self._is_controller:
+            own_name = os.uname().nodename.split(".")[0]
+            has_own_name = session.facts.get("hostname", own_name) == own_name
+            self._is_controller[target] = target.connection == "local" or has_own_name
+
+    def may_be_controller(self, target: Target) -> bool:
+        """Return whether a target is this machine, or has not been reached yet."""
+        return self._is_controller.get(target, True)
 
     # variables
 

@@ -91,16 +91,20 @@ def _refuse_untrusted(text: str, at: Location | None) -> None:
 
 
 def _join(parts: Sequence[Part], scope: Scope) -> Any:
+    # Like Jinja, read each variable once, so that a random one has one value per template.
+    variables: dict[str, Any] = {}
     return native_environment().concat(
-        [part if isinstance(part, str) else _follow(part, scope) for part in parts]
+        [part if isinstance(part, str) else _follow(part, scope, variables) for part in parts]
     )
 
 
-def _follow(path: Sequence[str], scope: Scope) -> Any:
+def _follow(path: Sequence[str], scope: Scope, variables: dict[str, Any]) -> Any:
     """Return the value of ``{{ a.b.c }}`` without compiling it."""
     environment = native_environment()
     name, *attributes = path
-    value = scope.lookup(name)
+    if name not in variables:
+        variables[name] = scope.lookup(name)
+    value = variables[name]
     if value is missing:
         value = environment.globals.get(name, missing)
     if value is missing:

@@ -82,12 +82,21 @@ class Locals(Mapping[str, Any]):
 
 
 class ScopeContext(Context):
-    """A template's variables, looked up one by one in a Scope."""
+    """A template's variables, looked up one by one in a Scope.
+
+    Each is looked up once, although Jinja asks again in every round of a ``for`` loop.
+    """
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._resolved: dict[str, Any] = {}
 
     def resolve_or_missing(self, key: str) -> Any:
         if key in self.vars:
             return self.vars[key]
-        value = self.parent.lookup(key)  # type: ignore[attr-defined]
+        if key not in self._resolved:
+            self._resolved[key] = self.parent.lookup(key)  # type: ignore[attr-defined]
+        value = self._resolved[key]
         return self.environment.globals.get(key, missing) if value is missing else value
 
     def get_all(self) -> Any:
@@ -198,6 +207,16 @@ def _methods(obj: Any) -> frozenset[str] | None:
     return _LIST_METHODS if isinstance(obj, list) else None
 
 
+class _TextGenerator(CodeGenerator):
+    def _output_child_to_const(
+        self, node: nodes.Expr, frame: Frame, finalize: CodeGenerator._FinalizeInfo
+    ) -> str:
+        # All hosts share a compiled template, so {{ 9 | random }} must not be evaluated here.
+        if isinstance(node, nodes.TemplateData):
+            return super()._output_child_to_const(node, frame, finalize)
+        raise nodes.Impossible
+
+
 class _NativeGenerator(NativeCodeGenerator):
     def _output_child_to_const(
         self, node: nodes.Expr, frame: Frame, finalize: CodeGenerator._FinalizeInfo
@@ -251,6 +270,8 @@ class NativeEnvironment(_ScopeEnvironment):
 
 class TextEnvironment(_ScopeEnvironment):
     """The environment for files: the result is text and keeps its last newline."""
+
+    code_generator_class = _TextGenerator
 
 
 def _require_defined(value: Any) -> Any:
@@ -315,7 +336,7 @@ _Environment = TypeVar("_Environment", bound=Environment)
 
 
 def _add_functions(environment: _Environment) -> _Environment:
-    environment.optimized = False  # Folding constants takes longer than evaluating them.
+    environment.optimized = False  # It would call filters such as random only once.
     environment.cache = None  # Its keys are relative names, which several roles may use.
     environment.globals.update(GLOBALS)
     environment.filters, environment.tests = _functions()  # type: ignore[assignment]

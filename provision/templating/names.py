@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
-from typing import Any
+from typing import Any, NamedTuple
 
 from jinja2 import Environment, nodes
 from jinja2.exceptions import TemplateSyntaxError
@@ -13,16 +13,29 @@ from jinja2.exceptions import TemplateSyntaxError
 from provision.located import VaultText
 from provision.templating.escapes import QuietEnvironment
 from provision.templating.once import once
+from provision.templating.purity import Purity, purity_of
 from provision.templating.values import has_markers, is_template
 
 Part = str | tuple[str, ...]
 """Literal text, or the name of a variable and the attributes that follow it."""
 
+CONTROLLER = "<controller>"
+"""Stands for the controller's files among the names that a template uses."""
+
 _VARIABLE = re.compile(r"\{\{\s*([A-Za-z_]\w*)((?:\.[A-Za-z_]\w*)*)\s*\}\}")
 _KEYWORDS = frozenset({"true", "false", "none", "True", "False", "None", "not", "self", "super"})
 _NO_NAMES: frozenset[str] = frozenset()
-_UNPREDICTABLE = frozenset({"vars", "lookup", "query", "q", "now", "undef"})
-_UNPREDICTABLE_FILTERS = frozenset({"random", "shuffle", "password_hash", "fileglob"})
+_UNPREDICTABLE = frozenset({"vars", "now", "undef", "lipsum"})
+_LOOKUPS = frozenset({"lookup", "query", "q"})
+_LOADING_NODES = (nodes.Extends, nodes.FromImport, nodes.Import, nodes.Include)
+_APPLYING_FILTERS = {
+    "map": ("filter", 0),
+    "reject": ("test", 0),
+    "rejectattr": ("test", 1),
+    "select": ("test", 0),
+    "selectattr": ("test", 1),
+}
+"""The kind of function that these filters apply, and the position of its name."""
 
 
 @lru_cache(maxsize=8192)
@@ -51,11 +64,13 @@ def plain_parts(template: str) -> tuple[Part, ...] | None:
 def names_used(value: Any, conditions: Iterable[Any] = ()) -> frozenset[str] | None:
     """Return the names of the variables that the templates in raw data use.
 
+    The names include ``CONTROLLER`` if a template reads the controller's files.
+
     Parameters:
         conditions: expressions without braces, whose names are included.
 
     Returns:
-        None if the names cannot be known before rendering, for example because of a lookup.
+        None if the result may depend on anything else, such as the time or a plugin.
     """
     if conditions:
         return _union((names_used(value), *map(_names_in_condition, conditions)))
@@ -68,6 +83,21 @@ def names_used(value: Any, conditions: Iterable[Any] = ()) -> frozenset[str] | N
     elif not isinstance(value, (list, tuple)):
         return _NO_NAMES
     return _union(map(names_used, value)) if value else _NO_NAMES
+
+
+def names_mentioned(value: Any, conditions: Iterable[Any] = ()) -> set[str]:
+    """Return the names that are written in templates and conditions, whatever else they use."""
+    names: set[str] = set()
+    for condition in conditions:
+        if isinstance(condition, str):
+            text = condition if has_markers(condition) else "{{ " + condition + " }}"
+            names |= _usage(str(text)).names
+    if isinstance(value, str) and is_template(value):
+        names |= _usage(str(value)).names
+    elif isinstance(value, dict | list | tuple):
+        for part in value.values() if isinstance(value, dict) else value:
+            names |= names_mentioned(part)
+    return names
 
 
 def _names_in_condition(condition: Any) -> frozenset[str] | None:
@@ -87,35 +117,90 @@ def _union(groups: Iterable[frozenset[str] | None]) -> frozenset[str] | None:
     return union
 
 
-@once(8192)
 def names_in(text: str) -> frozenset[str] | None:
     """Return the names that one template uses, including those it defines itself.
 
     Returns:
         None under the same conditions as ``names_used``.
     """
-    parts = plain_parts(text)
-    if parts is not None:
-        names = frozenset(part[0] for part in parts if not isinstance(part, str))
-        return None if names & _UNPREDICTABLE else names
-    try:
-        tree = _parser().parse(text)
-    except TemplateSyntaxError:
-        return _NO_NAMES
-    names = frozenset(node.name for node in tree.find_all(nodes.Name) if node.ctx == "load")
-    filters = {_filter_name(node).rpartition(".")[2] for node in tree.find_all(nodes.Filter)}
-    if names & _UNPREDICTABLE or filters & _UNPREDICTABLE_FILTERS:
+    names, functions, is_complete = _usage(text)
+    if not is_complete:
         return None
-    if next(tree.find_all((nodes.Include, nodes.Import, nodes.FromImport)), None):
-        return None
+    for function in functions:  # not cached, because an included role can replace a function
+        purity = purity_of(*function)
+        if purity is Purity.UNKNOWN:
+            return None
+        if purity is Purity.READS_CONTROLLER:
+            names |= {CONTROLLER}
     return names
 
 
-def _filter_name(node: nodes.Filter) -> str:
-    """Return the name of a filter, or of the filter that ``map`` applies."""
-    if node.name == "map" and node.args and isinstance(node.args[0], nodes.Const):
-        return str(node.args[0].value)
-    return node.name
+class _Function(NamedTuple):
+    """A filter, test or lookup. The name is empty if it is only known while rendering."""
+
+    kind: str
+    name: str
+
+
+class _Usage(NamedTuple):
+    """The variables and functions in a template, and whether it uses nothing else."""
+
+    names: frozenset[str] = _NO_NAMES
+    functions: frozenset[_Function] = frozenset()
+    is_complete: bool = False
+
+
+@once(8192)
+def _usage(text: str) -> _Usage:
+    parts = plain_parts(text)
+    if parts is not None:
+        names = frozenset(part[0] for part in parts if not isinstance(part, str))
+        return _Usage(names, is_complete=names.isdisjoint(_UNPREDICTABLE | _LOOKUPS))
+    try:
+        tree = _parser().parse(text)
+    except TemplateSyntaxError:  # Values can still be valid, because they have no escapes.
+        return _Usage()
+    loaded = [node.name for node in tree.find_all(nodes.Name) if node.ctx == "load"]
+    lookups = [call for call in tree.find_all(nodes.Call) if _is_lookup(call)]
+    functions = {_lookup_of(call) for call in lookups}
+    for filter_ in tree.find_all(nodes.Filter):
+        functions.update(_applied_by(filter_.name, filter_.args, filter_.dyn_args is not None))
+    functions.update(_Function("test", test.name) for test in tree.find_all(nodes.Test))
+    passes_lookup_on = sum(name in _LOOKUPS for name in loaded) > len(lookups)
+    loads_template = tree.find(_LOADING_NODES) is not None  # type: ignore[arg-type]
+    is_complete = _UNPREDICTABLE.isdisjoint(loaded) and not passes_lookup_on and not loads_template
+    return _Usage(frozenset(loaded), frozenset(functions), is_complete)
+
+
+def _is_lookup(call: nodes.Call) -> bool:
+    return isinstance(call.node, nodes.Name) and call.node.name in _LOOKUPS
+
+
+def _lookup_of(call: nodes.Call) -> _Function:
+    """Return the lookup of a call. It is unknown if the arguments contain further templates."""
+    has_templates = any(has_markers(str(text.value)) for text in call.find_all(nodes.Const))
+    return _Function("lookup", "" if has_templates else _constant(call.args[:1]))
+
+
+def _applied_by(name: str, args: Sequence[nodes.Expr], has_more_args: bool) -> Iterator[_Function]:
+    """Yield a filter, and the functions that it applies if it is one like ``map`` or ``select``."""
+    yield _Function("filter", name)
+    applied = _APPLYING_FILTERS.get(name.rpartition(".")[2])
+    if applied is None:
+        return
+    kind, position = applied
+    if len(args) <= position and not has_more_args:
+        return
+    inner_name = _constant(args[position:])
+    if kind == "filter":
+        yield from _applied_by(inner_name, args[position + 1 :], has_more_args)
+    else:
+        yield _Function(kind, inner_name)
+
+
+def _constant(args: Sequence[nodes.Expr]) -> str:
+    """Return the first argument if it is a constant, or else ""."""
+    return str(args[0].value) if args and isinstance(args[0], nodes.Const) else ""
 
 
 @once(1)

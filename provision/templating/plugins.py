@@ -27,6 +27,7 @@ from provision.extras import install_command
 from provision.installed_ansible import how_to_install, installed_ansible
 from provision.located import is_trusted
 from provision.templating.lazy import finalize
+from provision.templating.purity import REPLACEMENTS
 from provision.templating.scope import Scope
 from provision.templating.undefined import Undefined
 
@@ -135,6 +136,10 @@ class Plugins:
         """Return whether the user's folders contain a lookup, which replaces provision's own."""
         return any((folder / f"{name}.py").is_file() for folder in self.folders("lookup"))
 
+    def replaces(self, kind: str, name: str) -> bool:
+        """Return whether the user's folders contain a filter, test or lookup of this name."""
+        return self.has_local_lookup(name) if kind == "lookup" else name in self.local(kind)
+
     def folders(self, kind: str) -> list[Path]:
         """Return the user's folders for one kind of plugin."""
         plugin_folders = (project / f"{kind}_plugins" for project in self._projects)
@@ -162,6 +167,7 @@ class Plugins:
 
 
 PLUGINS = Plugins()
+REPLACEMENTS.exists = PLUGINS.replaces
 
 
 def how_to_get(name: str) -> str | None:

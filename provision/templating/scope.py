@@ -7,7 +7,7 @@ except for variables that depend on a name which the child defines.
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -17,11 +17,13 @@ from provision.errors import Location, TemplateError
 from provision.inventory.vault import Vault
 from provision.located import location_of
 from provision.templating.lazy import wrap
-from provision.templating.names import names_used
+from provision.templating.names import CONTROLLER, names_mentioned, names_used
 from provision.templating.undefined import error_placeholder
 from provision.templating.values import OMIT
 
 _UNKNOWN = object()
+_VOLATILE = frozenset({CONTROLLER, "hostvars"})
+"""What can change while a scope is in use. The variables of other hosts can contain anything."""
 
 
 class Renderer(Protocol):
@@ -56,7 +58,7 @@ class Scope(Mapping[str, Any]):
     """A read-only view of raw variables with their templates rendered.
 
     Create it with ``Templar.scope``. Values are cached: create a new scope when raw values change.
-    Variables that use lookups, ``now()`` or ``vars`` are rendered at each use.
+    Only variables that use nothing but pure functions are cached (``provision.templating.purity``).
 
     Parameters:
         search: folders for relative paths in lookups and includes.
@@ -150,7 +152,8 @@ class Scope(Mapping[str, Any]):
         if home is None:
             return {"vars": self, "omit": OMIT}.get(key, missing)
         value = self._render(key) if home is self else home.lookup(key)
-        if self.uses(key) is not None:
+        uses = self.uses(key)
+        if uses is not None and uses.isdisjoint(_VOLATILE):
             self._rendered[key] = value
         return value
 
@@ -165,12 +168,22 @@ class Scope(Mapping[str, Any]):
         """Return the names that a variable depends on, directly and indirectly.
 
         Returns:
-            None if they are unknown before rendering, for example because of a lookup.
+            None under the same conditions as ``names_used``.
         """
         names = self._uses.get(key, _UNKNOWN)
         if names is _UNKNOWN:
             names = self._uses[key] = self._trace(key)
         return names  # type: ignore[return-value]
+
+    def mentions(self, names: Iterable[str]) -> set[str]:
+        """Return names, and those that are written in their variables, directly and indirectly."""
+        all_names = set(names)
+        queue = list(all_names)
+        while queue:
+            new_names = names_mentioned(self._find(queue.pop())) - all_names
+            queue.extend(new_names)
+            all_names |= new_names
+        return all_names
 
     def _trace(self, key: str) -> frozenset[str] | None:
         if key not in self._raw and self.parent is not None:

@@ -68,7 +68,8 @@ def _gather(context: TaskContext) -> Result:
     args = context.defaults_of("setup")
     args.update({name: context.args[name] for name in names if context.args[name]})
     session = context.session
-    is_new = context.run.first_use(session)
+    # The session may have been opened at the start of the run, long before this batch or play.
+    is_new = context.run.first_use(session) and not context.run.has_run_tasks
     # "local" is missing if the node has executable custom facts, which only run on request.
     if is_new and not args and not context.env and "local" in session.facts:
         facts = {"ansible_" + name: value for name, value in session.facts.items()}

@@ -72,29 +72,30 @@ class Executable:
 def program_of(
     spec: ForeignSpec, collections: Collections, utilities: tuple[Path, ...]
 ) -> PythonProgram | Executable:
-    """Read a module, once per process.
+    """Read a module, once per process and version of its file.
 
     Raises:
         TaskFailed: The module cannot be read, has no interpreter line, or needs Ansible's library,
             which is not installed.
     """
     folders = tuple(collections.folders())
+    try:
+        content = spec.path.read_bytes()
+    except OSError as error:
+        raise TaskFailed(f"cannot read the module {spec.path}: {error.strerror}") from None
     with _reading:  # All hosts reach a task at the same time.
-        return _read_program(spec.name, spec.path, folders, collections, utilities)
+        return _read_program(spec.name, spec.path, content, folders, collections, utilities)
 
 
 @functools.cache
 def _read_program(
     name: str,
     path: Path,
+    content: bytes,
     _folders: tuple[Path, ...],  # a part of the cache's key
     collections: Collections,
     utilities: tuple[Path, ...],
 ) -> PythonProgram | Executable:
-    try:
-        content = path.read_bytes()
-    except OSError as error:
-        raise TaskFailed(f"cannot read the module {path}: {error.strerror}") from None
     collection, short_name = split_name(name)
     if collection in BUILTIN:
         import_name = f"ansible.modules.{short_name}"

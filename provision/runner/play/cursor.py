@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from provision.playbook.model import Block, Node, Task
 from provision.runner.handlers.definitions import Handlers
+from provision.templating import is_template
 
 Path = tuple[int, ...]
 Extras = tuple[Mapping[str, Any], ...]
@@ -128,17 +129,22 @@ class Cursor:
     def following(self) -> Iterator[Step]:
         """Look ahead, and yield the steps after the next task as far as they are predictable.
 
-        Iteration stops where handlers may run, where a role is repeated, and at the end of a block
-        with ``rescue`` or ``always``. The caller must stop at a step that fails or includes tasks.
+        Iteration stops where handlers may run, at a task that only some hosts may reach, and at the
+        end of a block with ``rescue`` or ``always``. The caller must stop at a step that fails or
+        includes tasks.
         """
-        lookahead = _Lookahead(self.sections, self.handlers, self.runs)
+
+        def may_run(task: Task, extras: Extras) -> bool:
+            return _is_uncertain(task) or self.runs(task, extras)
+
+        lookahead = _Lookahead(self.sections, self.handlers, may_run)
         lookahead._stack = [replace(frame) for frame in self._stack]
         lookahead._section = len(self.sections)
         if self._stack and not self._stack[-1].handlers:
             lookahead.advance()
             while (step := lookahead.peek()) is not None:
-                if step.task.role is not None and step.task.role.repeated:
-                    return  # whether it runs depends on the earlier use
+                if _is_uncertain(step.task):
+                    return
                 yield step
                 lookahead.advance()
 
@@ -340,6 +346,12 @@ class _Lookahead(Cursor):
             super()._leave(frame)
         else:
             self.stop()
+
+
+def _is_uncertain(task: Task) -> bool:
+    """Return whether a task may be left out for its role's earlier use, or a variable in a tag."""
+    is_repeated = task.role is not None and task.role.repeated
+    return is_repeated or is_template(task.settings.tags)
 
 
 def _role_of(node: Node | Flush) -> Any:

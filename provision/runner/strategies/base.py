@@ -125,6 +125,8 @@ class Strategy(ABC):
     def settle(self, host: str, step: Step, outcome: Outcome) -> None:
         """Move a host to its next task, which depends on the outcome."""
         cursor = self.play.cursors[host]
+        if step.task.action != "gather_facts":
+            self.run.has_run_tasks = True
         # A role that could not reach its host runs there again if the play repeats it.
         ran = outcome.status not in (Status.SKIPPED, Status.UNREACHABLE)
         if ran and step.task.action != "meta":

@@ -9,7 +9,10 @@ not change:
 - If a task fails, the node drops the rest of the series. A dropped task is sent again if its turn
   still comes, for example after ``ignore_errors``.
 - A task is not sent while anything that it uses may still change, such as registered results, facts
-  or the hosts of the play.
+  or the hosts of the play. Its templates may only use functions that are known to be pure, or to
+  do nothing but read the controller's files (``provision.templating.purity``).
+- A task that reads the controller's files waits for every earlier task that could write there, on
+  any host. A host that may be the controller sends nothing that could overtake such a task.
 
 ``ansible_pipelining: false`` turns this off for hosts that share files with each other.
 """
@@ -21,51 +24,34 @@ import itertools
 from collections import deque
 from collections.abc import Iterator, Mapping
 from concurrent.futures import Future
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
-from provision.agent.spec import Spec
+from provision.errors import ProvisionError
 from provision.playbook.foreign import ForeignSpec
-from provision.playbook.model import Task
 from provision.runner.actions.registry import ACTIONS, controller_part
-from provision.runner.connections import resolver
 from provision.runner.context import TaskContext
 from provision.runner.events import Status
-from provision.runner.keywords import as_bool
 from provision.runner.outcome import Outcome, Result
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
+from provision.runner.strategies.lookahead import (
+    CROSS_HOST_VARIABLES,
+    MAX_PENDING_CALLS,
+    Lookahead,
+    MustWait,
+    is_pipelining_on,
+    names_of_call,
+    names_of_connection,
+    names_of_report,
+    with_dependencies,
+)
 from provision.runner.task.executor import TaskExecutor
 from provision.runner.task.loops import Item
-from provision.runner.task.preparation import OPEN_FILES_VARIABLE
-from provision.templating import Scope, is_template
-from provision.templating.names import names_in, names_used
+from provision.runner.task.preparation import TaskPreparation
+from provision.templating import Scope
+from provision.templating.names import CONTROLLER
 from provision.transport.session import Reply, Request, chains
-
-MAX_PENDING_CALLS = 32
-"""The maximum number of tasks or loop items in flight per host."""
-
-LOCAL_MODULES = frozenset(
-    {"authorized_key", "blockinfile", "copy", "cron", "dpkg_selections", "file", "find", "getent"}
-    | {"group", "lineinfile", "ping", "replace", "slurp", "stat", "sysctl", "tempfile"}
-    | {"template", "user"}
-)
-"""Modules that affect nothing but their node, and do not wait for anything else."""
-
-_CROSS_HOST_VARIABLES = frozenset(
-    {"hostvars", "vars", "ansible_play_hosts", "ansible_play_batch", "play_hosts"}
-)
-"""Variables that other hosts change."""
-_IMPLICIT_VARIABLES = resolver.NAMES | {OPEN_FILES_VARIABLE}
-"""Variables that affect a task even if it does not name them."""
-_EXCLUDED_KEYWORDS = ("any_errors_fatal", "run_once", "throttle", "delegate_to")
-"""Keywords that a task sent early must not have."""
-_CONSTANT_KEYWORDS = ("check_mode", "diff", "no_log", "timeout")
-"""Keywords that must not be templates."""
-
-
-class _MustWait(Exception):
-    """A task cannot be sent before its turn."""
 
 
 class PipeliningExecutor(TaskExecutor):
@@ -96,7 +82,7 @@ class PipeliningExecutor(TaskExecutor):
 
     def _iterate(self, items: list[Item]) -> Iterator[Item]:
         """Send the calls of later items, so that the loop takes only one round trip."""
-        if len(items) < 2 or not _are_independent(self.task, self.spec, self.scope):
+        if len(items) < 2 or not _are_independent(self.preparation):
             yield from items
             return
         calls = self._send_items(items)
@@ -109,8 +95,9 @@ class PipeliningExecutor(TaskExecutor):
     def _send_items(
         self, items: list[Item]
     ) -> Iterator[tuple[TaskContext | None, Future[Reply] | None]]:
-        """Send and yield each item's call, until one needs Ansible's module or another session."""
+        """Send and yield each item's call, until one has to wait for its turn."""
         is_sending = True
+        reads_controller = _may_read_controller(self.preparation)
         first: TaskContext | None = None
         for item in items:
             context = reply = None
@@ -118,11 +105,17 @@ class PipeliningExecutor(TaskExecutor):
                 if is_sending and (prepared := self.prepare(item.variables)):
                     first = first or prepared
                     is_sending = False  # Later items must not overtake one whose session fails.
-                    is_sending = prepared.spec is self.spec and _shares_session(prepared, first)
+                    is_sending = self._can_send(prepared, first, reads_controller)
                     if is_sending:
                         request = prepared.request(self.task.action, prepared.args)
                         context, reply = prepared, prepared.submit(request)
             yield context, reply
+
+    def _can_send(self, item: TaskContext, first: TaskContext, reads_controller: bool) -> bool:
+        """Return whether the call of a loop's item can be sent before its turn."""
+        if reads_controller and self.play.run.may_be_controller(item.connection.target):
+            return False
+        return item.spec is self.spec and _shares_session(item, first)
 
     def _run_attempts(self, scope: Scope, item: Mapping[str, Any]) -> Result:
         if self._context is None:
@@ -142,8 +135,7 @@ class Pipeline:
     def __init__(self, play: PlayState) -> None:
         self._play = play
         self._sent: dict[str, deque[PipeliningExecutor]] = {}
-        self._suitable: dict[int, bool] = {}
-        self._names: dict[int, frozenset[str] | None] = {}
+        self._lookahead = Lookahead(play)
         options = play.run.options
         # With these options, one host's result or the user decides which tasks the other hosts run.
         self._enabled = (
@@ -174,86 +166,92 @@ class Pipeline:
 
     def _send(self, host: str, first: Step) -> list[PipeliningExecutor]:
         """Send a task and those that follow it, as far as possible."""
-        sent: list[PipeliningExecutor] = []
-        if not self._is_suitable(first.task) or self._play.vars_files.are_missing(host):
-            return sent
-        chain = next(chains)
-        opener: TaskContext | None = None
-        pending = set(_CROSS_HOST_VARIABLES)
-        following = self._play.cursors[host].following()
+        lookahead = self._lookahead
+        if not lookahead.is_suitable(first.task) or self._play.vars_files.are_missing(host):
+            return []
+        series = _Series(first)
         with contextlib.ExitStack() as stack:
-            for step in itertools.islice(itertools.chain([first], following), MAX_PENDING_CALLS):
-                task = step.task
-                if not self._is_suitable(task):
-                    break
+            for step in lookahead.steps(host, first):
                 try:
-                    executor = PipeliningExecutor(self._play, host, step)
-                    self._check_variables(executor, pending)
-                    context = executor.prepare({})
-                    if context is not None:
-                        if opener is not None and not _shares_session(context, opener):
-                            break
-                        if sent and _reads_files_of_its_host(context):
-                            break
-                        request = _request_of(context, pending)
-                        executor.send(context, replace(request, chain=chain))
+                    executor, context = self._send_step(host, step, series)
                 except Exception:  # noqa: BLE001  it is raised again when it is the task's turn
                     break
-                sent.append(executor)
-                if context is not None and opener is None:
+                series.sent.append(executor)
+                if context is not None and series.opener is None:
                     if context.opened is None:  # the host is unreachable
                         break
-                    opener = context
+                    series.opener = context
                     stack.enter_context(context.opened.together())
-                if task.register:
-                    pending.add(task.register)
-                if self._must_await_result(executor):
+                if step.task.register:
+                    series.pending.add(step.task.register)
+                if lookahead.must_await_result(executor.preparation):
                     break
-        return sent
+        return series.sent
 
-    def _is_suitable(self, task: Task) -> bool:
-        """Return whether a task's module and keywords allow sending it early."""
-        suitable = self._suitable.get(task.id)
-        if suitable is None:
-            settings = task.settings
-            suitable = self._suitable[task.id] = (
-                task.action in LOCAL_MODULES
-                and task.loop is None
-                and task.until is None
-                and task.retries is None
-                and task.async_ is None
-                and all(getattr(settings, name) in (None, False) for name in _EXCLUDED_KEYWORDS)
-                and not any(is_template(getattr(settings, name)) for name in _CONSTANT_KEYWORDS)
-            )
-        return suitable
+    def _send_step(
+        self, host: str, step: Step, series: _Series
+    ) -> tuple[PipeliningExecutor, TaskContext | None]:
+        """Send a task unless it will be skipped, in which case it has no context.
 
-    def _check_variables(self, executor: TaskExecutor, pending: set[str]) -> None:
-        """Check that no reply can change a variable of a task. Raises _MustWait."""
-        layers = executor.preparation.layers
-        if not as_bool(layers.get("ansible_pipelining", True)):
-            raise _MustWait
-        task = executor.task
-        if task.id not in self._names:  # the same on every host
-            settings = task.settings
-            values = [task.args, settings.environment, settings.module_defaults]
-            self._names[task.id] = names_used([*values, settings.become_user], settings.when)
-        _check_names(self._names[task.id], executor.scope, pending)
-        implicit_names = names_used(layers.among(_IMPLICIT_VARIABLES))
-        _check_names(implicit_names, executor.scope, pending)
+        Raises:
+            MustWait: The task has to wait for its turn.
+        """
+        if not self._lookahead.is_suitable(step.task):
+            raise MustWait
+        if self._play.play.vars_files:  # each task reads them
+            self._check_reading(step, series)
+        executor = PipeliningExecutor(self._play, host, step)
+        if CONTROLLER in self._lookahead.names_of(executor.preparation, series.pending):
+            self._check_reading(step, series)
+            series.reads_later = True
+        context = executor.prepare({})
+        if context is None:
+            return executor, None
+        if series.opener is not None and not _shares_session(context, series.opener):
+            raise MustWait
+        self._check_writing(context, series)
+        if _has_source(context):
+            self._check_reading(step, series)
+        self._lookahead.check_template(context, series.pending)
+        executor.send(context, replace(_request_of(context), chain=series.chain))
+        return executor, context
 
-    def _must_await_result(self, executor: TaskExecutor) -> bool:
-        """Return whether the controller must process a task's result before sending the next."""
-        task, handlers = executor.task, self._play.handlers
-        return (
-            bool(task.failed_when)
-            or any(not isinstance(condition, bool) for condition in task.changed_when or ())
-            or any(is_template(name) or not handlers.for_notification(name) for name in task.notify)
-            or any(name == "ansible_facts" for name, _ in executor.spec.returns)
-        )
+    def _check_reading(self, step: Step, series: _Series) -> None:
+        """Raise MustWait if an earlier task can still change the controller's files."""
+        if series.sent and not self._lookahead.is_controller_settled(series.first, step):
+            raise MustWait
+
+    def _check_writing(self, context: TaskContext, series: _Series) -> None:
+        """Raise MustWait if a task could change files that earlier tasks have yet to read."""
+        has_readers = series.reads_later or len(self._play.batch) > 1
+        if not series.sent or not has_readers:
+            return
+        if self._play.run.may_be_controller(context.connection.target):
+            raise MustWait
 
 
-def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
+@dataclass(eq=False, repr=False)
+class _Series:
+    """The tasks that are sent to a host together.
+
+    Parameters:
+        first: The step whose turn it is.
+        opener: The first call, which has opened the session.
+        pending: The variables that may still change.
+        reads_later: One of the tasks may read the controller again when its turn comes.
+    """
+
+    first: Step
+    chain: int = field(default_factory=chains.__next__)
+    sent: list[PipeliningExecutor] = field(default_factory=list)
+    opener: TaskContext | None = None
+    pending: set[str] = field(default_factory=lambda: set(CROSS_HOST_VARIABLES))
+    reads_later: bool = False
+
+
+def _are_independent(preparation: TaskPreparation) -> bool:
     """Return whether no item of a loop can depend on the result of an earlier one."""
+    task, spec, scope = preparation.task, preparation.spec, preparation.scope
     loop = task.loop
     waits = task.until or task.retries is not None or (loop and (loop.pause or loop.break_when))
     delegates = task.settings.delegate_to is not None
@@ -267,15 +265,23 @@ def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
         or isinstance(spec, ForeignSpec)
     ):
         return False
-    if task.register is None:
-        return True
-    settings = task.settings
-    values = [task.args, settings.environment, settings.module_defaults, settings.become_user]
-    names = names_used(values, settings.when)
-    if names is None or task.register in names:
+    try:
+        with_dependencies(names_of_report(task), scope)
+        names = with_dependencies(names_of_call(task), scope)
+        return task.register not in names and is_pipelining_on(preparation)
+    except (MustWait, ProvisionError, ValueError):
         return False
-    dependencies = [scope.uses(name) for name in names]
-    return all(used is not None and task.register not in used for used in dependencies)
+
+
+def _may_read_controller(preparation: TaskPreparation) -> bool:
+    """Return whether the items of a loop may read files of the controller."""
+    task = preparation.task
+    groups = (names_of_call(task), names_of_report(task), names_of_connection(preparation))
+    try:
+        names = {name for group in groups for name in with_dependencies(group, preparation.scope)}
+    except MustWait:
+        return True
+    return CONTROLLER in names or "hostvars" in names
 
 
 def _shares_session(context: TaskContext, earlier: TaskContext) -> bool:
@@ -289,20 +295,10 @@ def _shares_session(context: TaskContext, earlier: TaskContext) -> bool:
     return may_share and context.session is earlier.opened
 
 
-def _reads_files_of_its_host(context: TaskContext) -> bool:
-    """Return whether the controller reads a file that an earlier task may still write."""
-    reads_file = context.task.action in ACTIONS and bool(context.args.get("src"))
-    return reads_file and context.connection.target.connection == "local"
-
-
-def _check_names(names: frozenset[str] | None, scope: Scope, pending: set[str]) -> None:
-    """Raise _MustWait if a variable may still change, or if the names are unknown (None)."""
-    if names is None:
-        raise _MustWait
-    for name in names:
-        dependencies = scope.uses(name) if name in scope else ()
-        if name in pending or dependencies is None or not pending.isdisjoint(dependencies):
-            raise _MustWait
+def _has_source(context: TaskContext) -> bool:
+    """Return whether a task sends a file of the controller."""
+    args = context.args
+    return context.task.action in ACTIONS and bool(args.get("src")) and not args.get("remote_src")
 
 
 class _Captured(Exception):
@@ -312,27 +308,20 @@ class _Captured(Exception):
         self.request = request
 
 
-def _request_of(context: TaskContext, pending: set[str]) -> Request:
-    """Return the request that a task sends. Raises _MustWait if it sends several."""
+def _request_of(context: TaskContext) -> Request:
+    """Return the request that a task sends. Raises MustWait if it sends several."""
     if isinstance(context.spec, ForeignSpec):
-        raise _MustWait
+        raise MustWait
     action = controller_part(context.task, context.spec)
     if action is None:
         return context.request(context.task.action, context.args)
-    if context.task.action == "template":
-        from provision.runner.actions.template import read_template
-
-        _, text = read_template(context)
-        if text.startswith("#jinja2:"):  # names_in does not support other delimiters
-            raise _MustWait
-        _check_names(names_in(text), context.scope, pending)
 
     def capture(request: Request | None) -> None:
         # The node asks for a large file's content, which takes a second request.
         if request is None or request.module not in (context.task.action, "copy"):
-            raise _MustWait
+            raise MustWait
         if not request.args.get("content_follows", True):
-            raise _MustWait
+            raise MustWait
         raise _Captured(request)
 
     context.before_call = capture
@@ -342,4 +331,4 @@ def _request_of(context: TaskContext, pending: set[str]) -> Request:
         return captured.request
     finally:
         context.before_call = None
-    raise _MustWait
+    raise MustWait

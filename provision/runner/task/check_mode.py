@@ -15,8 +15,8 @@ from provision.runner.actions.registry import ACTIONS
 from provision.runner.context import TaskContext
 from provision.runner.outcome import Result
 from provision.runner.variables.collected import CollectedVariables
-from provision.templating import Scope, is_template
-from provision.templating.names import names_used
+from provision.templating import Scope
+from provision.templating.names import names_mentioned
 
 _FILE_ACTIONS = ("assemble", "copy", "template", "unarchive")
 
@@ -90,13 +90,5 @@ def _guesses_used(task: Task, scope: Scope, collected: CollectedVariables) -> se
     if task.action == "assert" and isinstance(task.args, Mapping):
         that = task.args.get("that")
         conditions += that if isinstance(that, list) else [that]
-    templates = [condition for condition in conditions if is_template(condition)]
-    expressions = [condition for condition in conditions if not is_template(condition)]
-    values = [task.args, task.settings.environment, task.settings.delegate_to, loop, templates]
-    direct_names = names_used(values, expressions)
-    if direct_names is None:
-        return set()
-    names = set(direct_names)
-    for name in direct_names:
-        names |= scope.uses(name) or frozenset()
-    return names & collected.guessed
+    values = [task.args, task.settings.environment, task.settings.delegate_to, loop]
+    return scope.mentions(names_mentioned(values, conditions)) & collected.guessed

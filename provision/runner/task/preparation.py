@@ -97,7 +97,7 @@ class TaskPreparation:
             check=render_bool(settings.check_mode, scope, self._templar, options.check),
             diff=render_bool(settings.diff, scope, self._templar, options.diff),
             outcome=self._outcome,
-            connect=lambda: self._connection(scope),
+            connect=lambda: self.connection(scope),
             open_files_limit=lambda: self._open_files_limit(scope),
             extras=(item, *self._step.extras) if item else self._step.extras,
             items=1 if item else 0,
@@ -136,7 +136,8 @@ class TaskPreparation:
         variables["ansible_delegated_vars"] = self.delegate.variables(self._host)
         return scope.child(variables)
 
-    def _connection(self, scope: Scope) -> Connection:
+    def connection(self, scope: Scope) -> Connection:
+        """Return the host and user of the task's session. Raises ProvisionError."""
         name, layers, variables = self._host, self.layers, scope
         if self.delegate is not None:
             name, layers, variables = self.delegate

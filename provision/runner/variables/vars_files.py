@@ -2,26 +2,36 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
-from provision.errors import DataError, TemplateError
+from provision.errors import DataError, TaskFailed, TemplateError
 from provision.inventory import load_variables
 from provision.located import location_of
 from provision.playbook.model import Play
 from provision.playbook.search import find_vars_file, missing_vars_file
+from provision.runner.files.lookup import read
 from provision.templating import Scope, Templar, is_template
 
 _Layers = tuple[Mapping[str, Any], ...]
+_Paths = tuple[Path, ...]
+
+
+class _File(NamedTuple):
+    """The variables of a file, and the content from which they were read."""
+
+    content: bytes
+    variables: Mapping[str, Any]
 
 
 class VarsFiles:
     """The variables of a play's files by host, because file names can contain variables.
 
     A file whose name contains a fact is read as soon as the fact is known. A missing file is read
-    as soon as it exists.
+    as soon as it exists, and a file that a task has changed is read again.
 
     Parameters:
         directory: The playbook's directory.
@@ -47,51 +57,67 @@ class VarsFiles:
         self._constant = not any(
             is_template(name) for entry in self._entries for name in _names(entry)
         )
-        self._shared: _Layers | None = () if not self._entries else None
-        self._hosts: dict[str, _Layers] = {}
-        self._loading: dict[str, _Layers] = {}
+        self._shared: _Paths | None = () if not self._entries else None
+        self._hosts: dict[str, _Paths] = {}
+        self._loading: dict[tuple[int, str], _Paths] = {}
+        self._files: dict[Path, _File] = {}
 
     def of(self, host: str) -> _Layers:
         """Return the variables of each file for a host, the last file first."""
-        if self._shared is not None:
-            return self._shared
-        if host in self._hosts:
-            return self._hosts[host]
-        if host in self._loading:  # a name in vars_files uses the host's variables
-            return self._loading[host]
-        self._loading[host] = ()
+        paths = self._hosts.get(host, self._shared)
+        if paths is None:
+            paths = self._find(host)
+        return tuple(map(self._read, paths))
+
+    def _find(self, host: str) -> _Paths:
+        """Return a host's existing files, the last one first."""
+        key = (threading.get_ident(), host)  # the threads of other hosts look ahead at this one
+        if key in self._loading:  # a name in vars_files uses the host's variables
+            return self._loading[key]
+        self._loading[key] = ()
         try:
-            layers, complete = self._load(host)
+            paths, complete = self._load(host)
         finally:
-            del self._loading[host]
+            del self._loading[key]
         if complete and self._constant:
-            self._shared = layers
+            self._shared = paths
         elif complete:
-            self._hosts[host] = layers
-        return layers
+            self._hosts[host] = paths
+        return paths
+
+    def _read(self, path: Path) -> Mapping[str, Any]:
+        """Return the current variables of a file, or its last ones if it has been removed."""
+        known = self._files.get(path)
+        try:
+            content = read(path, None, False, None)
+        except TaskFailed:
+            return known.variables if known else load_variables(path, self._templar.vault)
+        if known is None or known.content != content:
+            known = self._files[path] = _File(content, load_variables(path, self._templar.vault))
+        return known.variables
 
     def are_missing(self, host: str) -> bool:
         """Return whether a file is missing, which a task may still create."""
         self.of(host)
         return bool(self._missing)
 
-    def _load(self, host: str) -> tuple[_Layers, bool]:
-        """Return the variables of the existing files, and whether all files exist."""
-        layers: list[Mapping[str, Any]] = []
+    def _load(self, host: str) -> tuple[_Paths, bool]:
+        """Return the existing files, and whether all files exist."""
+        paths: list[Path] = []
         complete = True
         for entry in self._entries:
-            variables = None
+            path = None
             with suppress(TemplateError):
-                variables = self._load_first(host, _names(entry))
-            if variables is None:
+                path = self._find_first(host, _names(entry))
+            if path is None:
                 complete = False
             else:
-                layers.append(variables)
-                self._loading[host] = tuple(reversed(layers))
-        return tuple(reversed(layers)), complete
+                paths.append(path)
+                self._loading[threading.get_ident(), host] = tuple(reversed(paths))
+        return tuple(reversed(paths)), complete
 
-    def _load_first(self, host: str, names: list[Any]) -> Mapping[str, Any] | None:
-        """Load the first file that exists, or warn that there is none."""
+    def _find_first(self, host: str, names: list[Any]) -> Path | None:
+        """Return the first file that exists, or warn that there is none."""
         missing_names = []
         for name in names:
             text = name
@@ -99,7 +125,7 @@ class VarsFiles:
                 text = self._templar.render(name, self._scope(host))
             path = find_vars_file(str(text), self._directory)
             if path is not None:
-                return load_variables(path, self._templar.vault)
+                return path
             missing_names.append(str(text))
         at = location_of(names[0]) or self._play.at
         error = missing_vars_file(missing_names, self._directory, at)

@@ -39,3 +39,14 @@ def test_the_vault_filter_can_write_an_encrypted_variable(project: Project) -> N
     document, decrypted = recorded.messages("a")
     assert document.startswith("token: !vault |") and "hush" not in document
     assert decrypted == "hush"
+
+
+def test_a_later_batch_gathers_facts_that_are_newer_than_its_session(project: Project) -> None:
+    run = project.play("""
+        - hosts: web
+          serial: 1
+          tasks:
+            - ping:
+    """)
+    calls = [(host, module) for host, module, _ in run.sessions.calls]
+    assert calls == [("a", "ping"), ("b", "setup"), ("b", "ping")]
