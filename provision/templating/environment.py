@@ -125,7 +125,7 @@ def _context(
     parent = variables if isinstance(variables, Scope | Locals) else Locals(variables or {}, None)
     if own:
         parent = Locals({k: v for k, v in own.items() if v is not missing}, parent)
-    return ScopeContext(environment, parent, name, blocks)  # type: ignore[arg-type]
+    return ScopeContext(environment, parent, name, blocks)
 
 
 class ScopeTemplate(Template):

@@ -100,8 +100,12 @@ class Lookahead:
         self._play = play
         self._suitable: dict[int, bool] = {}
         self._names: dict[int, tuple[frozenset[str] | None, frozenset[str] | None]] = {}
-        self._horizons: dict[str, Path] = {}
-        self._verdicts: dict[tuple[Path, Path], bool] = {}
+        # What is known during one turn. No task before the horizon writes to the controller.
+        self._turn: Step | None = None
+        self._horizon: Path = ()
+        self._is_blocked = False
+        self._walks: dict[str, Iterator[Step]] = {}
+        self._reached: dict[str, Step] = {}
         self._lock = threading.Lock()
 
     def steps(self, host: str, first: Step) -> Iterator[Step]:
@@ -172,32 +176,50 @@ class Lookahead:
         Parameters:
             turn: The step that the batch is running.
         """
-        key = (turn.path, step.path)
         with self._lock:
-            if key not in self._verdicts:
-                hosts = self._play.reachable()
-                self._verdicts[key] = all(self._is_harmless_until(h, step.path) for h in hosts)
-            return self._verdicts[key]
+            if self._turn is None or not _is_same(turn, self._turn):
+                self._begin(turn)
+            if step.path > self._horizon and not self._is_blocked:
+                if all(self._reaches(host, step) for host in self._reached):
+                    self._horizon = step.path
+                else:
+                    self._is_blocked = True
+            return step.path <= self._horizon
 
-    def _is_harmless_until(self, host: str, path: Path) -> bool:
-        """Return whether a host writes nothing to the controller before it reaches ``path``."""
-        if self._horizons.get(host, ()) >= path:
-            return True
-        first = self._play.cursors[host].peek()
-        if first is None:
-            return True
+    def is_examined(self, turn: Step, step: Step) -> bool:
+        """Return whether ``is_controller_settled`` has checked a step's template on all hosts."""
+        with self._lock:
+            is_current = self._turn is not None and _is_same(turn, self._turn)
+            return is_current and step.path < self._horizon
+
+    def _begin(self, turn: Step) -> None:
+        """Forget the last turn, whose tasks may have changed anything."""
+        self._turn = turn
+        self._horizon = turn.path
+        self._is_blocked = False
+        next_steps = {host: self._play.cursors[host].peek() for host in self._play.reachable()}
+        self._reached = {host: step for host, step in next_steps.items() if step is not None}
+        self._walks = {host: self._walk(host, step) for host, step in self._reached.items()}
+
+    def _reaches(self, host: str, goal: Step) -> bool:
+        """Return whether a host gets to a step, or past it, without writing to the controller."""
+        step: Step | None = self._reached[host]
+        # Hosts that have included different files have different tasks at the same position.
+        while step is not None and step.path <= goal.path and not _is_same(step, goal):
+            step = next(self._walks[host], None)
+        if step is not None:
+            self._reached[host] = step
+        return step is not None
+
+    def _walk(self, host: str, first: Step) -> Iterator[Step]:
+        """Yield the steps after ``first``, as long as the one before each is harmless."""
         pending = set(CROSS_HOST_VARIABLES)
-        for step in self.steps(host, first):
-            is_known = step.path < self._horizons.get(host, ())
-            if not is_known:
-                self._horizons[host] = step.path
-                if step.path >= path:
-                    return True
-                if not self._is_harmless(host, step, pending):
-                    return False
-            if step.task.register:
-                pending.add(step.task.register)
-        return False
+        for earlier, step in itertools.pairwise(self.steps(host, first)):
+            if not self._is_harmless(host, earlier, pending):
+                return
+            if earlier.task.register:
+                pending.add(earlier.task.register)
+            yield step
 
     def _is_harmless(self, host: str, step: Step, pending: set[str]) -> bool:
         """Return whether a task runs on another machine, and evaluates nothing that can write."""
@@ -214,3 +236,7 @@ class Lookahead:
         except Exception:  # noqa: BLE001  it is raised again when it is the task's turn
             return False
         return not self.must_await_result(preparation)
+
+
+def _is_same(step: Step, other: Step) -> bool:
+    return step.task is other.task and step.path == other.path

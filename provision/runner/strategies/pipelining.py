@@ -212,7 +212,8 @@ class Pipeline:
         self._check_writing(context, series)
         if _has_source(context):
             self._check_reading(step, series)
-        self._lookahead.check_template(context, series.pending)
+        if not self._lookahead.is_examined(series.first, step):
+            self._lookahead.check_template(context, series.pending)
         executor.send(context, replace(_request_of(context), chain=series.chain))
         return executor, context
 

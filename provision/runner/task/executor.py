@@ -367,7 +367,7 @@ class TaskExecutor:
         task = self.task
         written = repr([task.args, task.loop and task.loop.items, task.settings.vars[-1:]])
         secrets = [text for secret in self._censor.secrets for text in spellings(secret)]
-        return self._run.secrets.hide(hide_values(written, secrets)) != written
+        return str(self._run.secrets.hide(hide_values(written, secrets))) != written
 
     def _error_result(self, error: Exception) -> Result:
         # As under Ansible, a later task may install Python with `raw`.

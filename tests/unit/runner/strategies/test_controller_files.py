@@ -263,6 +263,30 @@ def test_a_source_waits_for_a_task_that_only_other_hosts_reach(project: Project)
     assert (project.folder / "source-a").read_text() == "new"
 
 
+@pytest.mark.parametrize(("reader", "kind"), [("far", "source"), ("itself", "module")])
+def test_the_controller_overtakes_no_other_host(project: Project, reader: str, kind: str) -> None:
+    read = writing({"copy": READERS[kind]["copy"]}, reader), "one"
+    write = writing(DIRECT_WRITERS["copy"], "local"), "one"
+    compare(project, [reader, "local"], [(READERS["nothing"], "one"), read, write, read, write])
+
+
+def test_a_tag_sees_the_file_of_an_earlier_task(project: Project) -> None:
+    tags = "{{ 'always' if 'FILE' is exists else 'never' }}"
+    write = DIRECT_WRITERS["copy"]
+    tasks = [write, {**write, "tags": tags}, DIRECT_WRITERS["remove"], READERS["nothing"]]
+    compare(project, ["local"], [(task, "two") for task in tasks])
+
+
+def test_a_source_waits_for_another_hosts_include(project: Project) -> None:
+    """Hosts take turns with the tasks of different files."""
+    source = project.write("source", "old")
+    write = f"copy: {{dest: {source}, content: new}}, delegate_to: localhost"
+    project.write("a.yml", f"- ping:\n- {{{write}}}")
+    project.write("b.yml", f"- ping:\n- copy: {{src: {source}, dest: {source}-b}}")
+    project.tasks("- command: 'true'\n- include_tasks: '{{ inventory_hostname }}.yml'", "web")
+    assert (project.folder / "source-b").read_text() == "new"
+
+
 ORDINARY_ROLE = """
     - command: "true"
     - file: {path: one, state: touch}
