@@ -78,8 +78,13 @@ def abandoned(before: Sight, after: Sight, services: Collection[str]) -> Iterato
     earlier = {container.id for container in before.containers}
     for container in (c for c in before.containers if c.service in services):
         name, node = container.service, container.node
-        has_successor = any(task.id not in earlier or task.is_running for task in after.tasks(name))
-        if node not in after.copies or (name in after.specs and not has_successor):
+        # A service that is gone may have any of the new names.
+        heirs = [name] if name in after.specs else after.specs.keys() - before.specs.keys()
+        is_stopped = any(
+            not any(task.id not in earlier or task.is_running for task in after.tasks(heir))
+            for heir in heirs
+        )
+        if node not in after.copies or is_stopped:
             continue
         for target, source in container.sources.items():
             files = before.copy(node, source)

@@ -172,16 +172,21 @@ class Snapshot:
         return self.layout.node_of_latest(self.tasks_of(service))
 
     def containers_of(self, service: str) -> list[Container]:
-        """Return a service's running containers by their slots, or else the one that ran last."""
+        """Return a service's running containers by their slots, or else those that ran last."""
         own = {c.id: c for c in self.containers if c.service == service}
         if running := [c for c in own.values() if c.is_running]:
             return sorted(running, key=lambda c: c.name)
-        ids = (
-            container_of(task)
+        started = [
+            task
             for task in self.tasks_of(service)
             if task["Status"]["State"] in ("running", "complete", "failed", "shutdown", "rejected")
-        )
-        return [own[identity] for identity in ids if identity in own][:1]
+            if container_of(task) in own
+        ]
+        by_replica: dict[object, Container] = {}
+        for task in started:
+            if task["Spec"] == started[0]["Spec"]:
+                by_replica.setdefault(task.get("Slot") or task["NodeID"], own[container_of(task)])
+        return list(by_replica.values())
 
     def holders(self, source: str) -> list[str]:
         """Return the nodes on which a volume or path has files."""
@@ -202,6 +207,9 @@ class Snapshot:
             for first, second in pairs
             if first and second and first.path and second.path
         )
+
+    def is_same(self, first: str, second: str) -> bool:
+        return self.contains(first, second) and self.contains(second, first)
 
     def overlapping(self, sources: Iterable[str], others: Iterable[str]) -> list[str]:
         """Return the sources that share files with any of the others."""

@@ -19,6 +19,7 @@ from provision.access.homes import (
 )
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import NoAnswer
+from provision.agent import data as agent
 from provision.agent.docker.service_state import assess, by_replica
 from provision.agent.engine_api import Engine, segment
 from provision.cluster import journal
@@ -31,6 +32,7 @@ from provision.terminal import clean
 from provision.waiting import attempts
 
 _SCHEDULE_TIMEOUT = 5.0
+_STOP_TIMEOUT = 120.0
 
 
 def own_labels(labels: Mapping[str, str]) -> dict[str, str]:
@@ -109,6 +111,8 @@ def label_homes(operation: Operation) -> None:
         labeled = {row["ID"] for _, row in homes.labeled(service)}
         for name, identity in identities.items():
             if identity in known and (name == holder) != (identity in labeled):
+                if name == holder and journal.MOVE.exists(operation.cluster.store):
+                    _await_stop(operation, name, home)
                 set_labels(
                     homes.engine, identity, {label(service): "true" if name == holder else None}
                 )
@@ -119,6 +123,17 @@ def label_homes(operation: Operation) -> None:
     remounts.resume(operation, homes)
     reschedule(homes.engine, ready)
     journal.MOVE.clear(operation.cluster.store)
+
+
+def _await_stop(operation: Operation, node: str, home: Home) -> None:
+    """Wait for the task that a move has begun to stop. Swarm would start the next one beside it."""
+    target, action = operation.cluster.node(node), "list its containers"
+    for _ in attempts(_STOP_TIMEOUT):
+        rows = operation.view.call(
+            target, agent.users, home.data, ["running"], False, action=action
+        )
+        if not any(row["service"] == home.service for row in rows):
+            return
 
 
 def _revive(homes: Homes, service: str) -> None:

@@ -18,7 +18,7 @@ from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.contents import kind_of
 from provision.data.snapshot import Snapshot, declared_mounts
 from provision.data.steps.looking import LookAgain
-from provision.data.steps.placing import Follow, SetHomes, Start, Stop, Switch, Tie
+from provision.data.steps.placing import CreateVolumes, Follow, SetHomes, Start, Stop, Switch, Tie
 from provision.data.steps.waiting import AwaitServices
 from provision.errors import UsageError
 from provision.stacks.specs import (
@@ -219,6 +219,13 @@ class Group:
                 changes.append(Effect("stop", kind, name, origin, details))
         new = [replace(home, node=node) for home in self.members]
         labels = {source: snapshot.labels(origin, source) for source in sources}
+        bound = [
+            row
+            for name, row in snapshot.engine_volumes.get(origin, {}).items()
+            if row.get("Options") and snapshot.volume_source(origin, name) in sources
+            if snapshot.volume_source(node, name) is None
+        ]
+        steps = [*steps, *([CreateVolumes(node, bound)] if bound else [])]
         steps = [*steps, SetHomes(new, labels, outdated, expected=changes)]
         plan = around(snapshot, self.members, steps, following=following, verb=verb, wait=wait)
         if stranded and not all(snapshot.copy(origin, source).is_empty for source in sources):

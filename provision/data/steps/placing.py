@@ -24,7 +24,7 @@ from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, set_labels, update
 from provision.cluster.survey.changes import Effect
 from provision.data.contents import Backup, Part
-from provision.stacks.specs import Spec, with_mounts
+from provision.stacks.specs import Row, Spec, with_mounts
 from provision.stacks.steps.data import KeepOptions, KeepVolume
 from provision.terminal import clean
 
@@ -182,6 +182,27 @@ class Switch(Action[Operation]):
         remounts.note_users(operation, self.node, self.sources)
         archives.switch(operation, self.node, self.sources, empty=self.is_empty)
         remounts.note_users(operation, self.node, self.sources)
+
+
+@dataclass(frozen=True)
+class CreateVolumes(Action[Operation]):
+    """Create volumes that bind folders as another node has them, whatever a file says later.
+
+    Parameters:
+        volumes: rows of that node's Engine.
+    """
+
+    node: str
+    volumes: Sequence[Row] = field(repr=False)
+
+    def describe(self) -> str:
+        return f"create {', '.join(row['Name'] for row in self.volumes)} on {self.node}"
+
+    def run(self, operation: Operation) -> None:
+        engine = operation.view.engine(operation.cluster.node(self.node), "create a volume")
+        for row in self.volumes:
+            body = {"Name": row["Name"], "Labels": row.get("Labels"), "DriverOpts": row["Options"]}
+            engine.post("/volumes/create", body)
 
 
 @dataclass(frozen=True)

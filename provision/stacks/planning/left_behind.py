@@ -75,8 +75,7 @@ def _name_displaced(plan: Plan, old: Row, new: Row, used: Collection[str]) -> No
         if source not in homes.data_of(old) or source not in used or not snapshot.holders(source):
             continue
         present = homes.real_source(new, now[target]) if target in now else ""
-        is_same = snapshot.contains(present, source) and snapshot.contains(source, present)
-        if not is_same:
+        if not snapshot.is_same(present, source):
             plan.say(f"{subject} no longer has {source} at {target}")
             if not any(snapshot.contains(other, source) for other in _mounted(new)):
                 plan.left_behind.update((node, source) for node in snapshot.holders(source))

@@ -48,6 +48,8 @@ def keep_options(plan: Plan, spec: Spec, former: str) -> None:
         real = {_source(row) for row in volumes.values()}
         if len(real) == 1 and real != {homes.declared_source(mount)}:
             sources[name] = real.pop()
+        elif known.get(name) in real:  # Further nodes have got the volume with the new options.
+            sources[name] = known[name]
     homes.keep_sources(spec, sources)
 
 

@@ -37,14 +37,26 @@ def written(spec: Row) -> set[str]:
     return {*homes.data_of(spec, disposable=True), *remote}
 
 
-def _targets(spec: Row) -> set[tuple[str, str]]:
+def _targets(spec: Row) -> dict[str, str]:
     """Return the targets of a service's data with their sources, which is "" if anonymous."""
-    own, data = mounts(spec), written(spec)
-    unnamed = {*kept_volumes(spec), *(target for target in own if is_anonymous(own[target]))}
+    data, targets = written(spec), {}
+    for target, mount in mounts(spec).items():
+        source = homes.real_source(spec, mount) or mount.get("Source", "")
+        if target in kept_volumes(spec) or is_anonymous(mount):
+            targets[target] = ""
+        elif source in data:
+            targets[target] = source
+    return targets
+
+
+def _common_targets(snapshot: Snapshot, new: Row, old: Row) -> dict[str, str]:
+    """Return those of ``_targets`` at which both have the same data, or anonymous volumes."""
+    others = _targets(old)
     return {
-        (t, "" if t in unnamed else m["Source"])
-        for t, m in own.items()
-        if t in unnamed or m.get("Source") in data
+        target: source
+        for target, source in _targets(new).items()
+        if target in others
+        and (source == others[target] or snapshot.is_same(source, others[target]))
     }
 
 
@@ -119,7 +131,7 @@ def _must_replace(plan: Plan, new: Row, old: Row, files: Sequence[str]) -> bool:
 
 def _may_have_unnamed_files(snapshot: Snapshot, service: str) -> bool:
     spec = snapshot.live[service]
-    targets = [target for target, source in _targets(spec) if not source]
+    targets = [target for target, source in _targets(spec).items() if not source]
     sources = [mounts(spec)[target].get("Source", "") for target in targets]
     for task in snapshot.containers_of(service):
         sources += [task.sources[target] for target in targets if target in task.sources]
@@ -145,8 +157,8 @@ def renames(
     snapshot = plan.snapshot
 
     def likeness(new: Row, old: Row) -> tuple[int, ...]:
-        same, is_twin = _targets(new) & _targets(old), _has_same_image(new, old)
-        named = sum(bool(source) for _, source in same)
+        same, is_twin = _common_targets(snapshot, new, old), _has_same_image(new, old)
+        named = sum(map(bool, same.values()))
         is_leaving = old["Name"] in leaving
         has_its_data = is_twin and bool(same or _common_data(snapshot, new, old))
         if not (has_its_data or (named and is_leaving)):
@@ -240,7 +252,7 @@ def _check_second_writer(plan: Plan, spec: Row, old: Row, common: list[str]) -> 
     text = f"service {spec['Name']} would write to {', '.join(common)} beside service {other}"
     # A tool with its own image and target, such as a backup, belongs beside a database.
     is_twin = _has_same_image(spec, old)
-    has_its_target = any(source for _, source in _targets(spec) & _targets(old))
+    has_its_target = any(_common_targets(snapshot, spec, old).values())
     if is_own:
         may_continue = is_twin or has_its_target
         text += ", which is not in the files"

@@ -226,3 +226,15 @@ def test_a_task_that_the_scheduler_forgets_is_replaced(shop):
     with shop.at("'switch'", lambda: shop.swarm.forgotten.update(shop.swarm.rows["tasks"])):
         shop.run(MOVE)
     assert shop.place("shop_db") == 3
+
+
+def test_a_failed_move_starts_no_task_beside_the_one_that_it_is_stopping(shop):
+    def fail_once():
+        if not failures and shop.running()[0].stops_at < float("inf"):
+            failures.append(1)
+            raise KeyboardInterrupt
+
+    failures = []
+    with shop.at("'users'", fail_once):
+        assert shop.attempt(MOVE)[0] == 130
+    assert (shop.place("shop_db"), shop.overlaps) == (2, [])

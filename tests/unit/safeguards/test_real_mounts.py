@@ -72,6 +72,15 @@ def test_a_service_stays_with_its_files_when_the_options_of_its_volume_change(di
     assert ("precious" in seen(disks), disks.running()[0].machine.index) == (True, 3)
 
 
+def test_a_stopped_service_keeps_its_options_through_a_move(disks):
+    disks.deploy(top=bound("/mnt/old"), db=DB)
+    put(disks)
+    disks.deploy(top=bound(""), db=DB | {"deploy": {"replicas": 0}})
+    disks.run(MOVE)
+    disks.deploy(top=bound(""), db=DB)
+    assert "precious" in seen(disks)
+
+
 def test_new_options_apply_once_the_volume_was_removed(disks):
     disks.deploy(top=bound("/mnt/old"), db=DB)
     disks.deploy(top=bound("/mnt/new"), db=DB | {"deploy": {"replicas": 0}})
@@ -125,7 +134,7 @@ def test_a_volume_and_its_path_are_the_same_data(shop):
     shop[3].put("data", "outdated")
     by_path = DB | {"volumes": ["/var/lib/docker/volumes/data/_data:/data"]}
     assert "stays behind" not in shop.deploy(db=by_path)
-    assert "beside service shop_db" in shop.run(f"{shop.compose('other', db=DB)} --check")
+    shop.refuse(shop.compose("other", db=DB), "has files open")
     assert shop.place("shop_db") == 2
 
 
@@ -241,3 +250,17 @@ def test_an_external_volume_that_no_node_has_is_named(lab):
     lab[2].power(on=True)
     assert "external" not in lab.deploy(top=external, db=DB)
     assert "precious" in seen(lab)
+
+
+def test_a_stopped_service_can_be_renamed(shop):
+    stopped = DB | {"deploy": {"replicas": 0}}
+    shop.deploy(postgres=stopped)
+    shop.deploy(db=stopped)
+    shop.deploy(db=DB)
+    assert shop.place("shop_db") == 2
+
+
+def test_a_finished_job_names_each_node_that_it_leaves(lab):
+    lab.deploy(db=DB | {"deploy": {"mode": "global-job"}})
+    output = lab.deploy(db=DB | on(3, "global-job"))
+    assert "without the files that data has on lab-node-1, lab-node-2" in output
