@@ -132,7 +132,8 @@ def _sources(
         return not (is_of_the_host(path) or data.is_in(path, root) or data.is_in(root, path))
 
     paths = {posixpath.normpath(path) for path in folders if path.startswith("/")}
-    names = [*options, *sorted(filter(is_data, paths))]
+    in_volumes = {path for path in paths if data.is_in(posixpath.dirname(path), f"{root}/volumes")}
+    names = [*options, *sorted(in_volumes.union(filter(is_data, paths)))]
     copies = operation.view.call(node, data.examine, names, False, action="examine its data")
     real = {s: copies[s]["path"] for s in names if s in copies and copies[s].get("is_local", True)}
     own = [real[name] for name in options if name in real and "device" not in options[name]]
