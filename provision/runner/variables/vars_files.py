@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -36,7 +37,7 @@ class VarsFiles:
     Parameters:
         directory: The playbook's directory.
         scope: Returns the variables of a host, with which the names are rendered.
-        warn: Called once for each entry whose file is missing.
+        warn: Called once for each entry whose file is missing, or has become invalid.
     """
 
     def __init__(
@@ -86,15 +87,23 @@ class VarsFiles:
         return paths
 
     def _read(self, path: Path) -> Mapping[str, Any]:
-        """Return the current variables of a file, or its last ones if it has been removed."""
+        """Return the current variables of a file, or its last ones if it has become unusable."""
         known = self._files.get(path)
         try:
             content = read(path, None, False, None)
         except TaskFailed:
             return known.variables if known else load_variables(path, self._templar.vault)
-        if known is None or known.content != content:
-            known = self._files[path] = _File(content, load_variables(path, self._templar.vault))
-        return known.variables
+        if known is not None and known.content == content:
+            return known.variables
+        try:
+            variables = load_variables(path, self._templar.vault)
+        except DataError as error:  # Another host's task may be writing it.
+            if known is None:
+                raise
+            self._warn(replace(error, message=f"vars_files keeps its last values: {error.message}"))
+            variables = known.variables
+        self._files[path] = _File(content, variables)
+        return variables
 
     def are_missing(self, host: str) -> bool:
         """Return whether a file is missing, which a task may still create."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from provision.runner.events import Warned
 from tests.unit.runner.harness import Project
 
 
@@ -35,3 +36,20 @@ def test_a_module_that_a_task_has_changed_is_read_again(project: Project) -> Non
     tasks = f"- edition:\n- replace: {{path: {module}, regexp: '1', replace: '2'}}\n- edition:"
     results = project.tasks(tasks, "a").results("a")
     assert [result.get("number") for result in results] == [1, None, 2]
+
+
+def test_a_file_of_vars_files_that_becomes_unusable_keeps_its_values(project: Project) -> None:
+    path = project.write("values.yml", "value: first")
+    run = project.play(f"""
+        - hosts: a
+          gather_facts: false
+          vars_files: [values.yml]
+          tasks:
+            - copy: {{dest: {path}, content: "a: b: c"}}
+            - debug: {{msg: "{{{{ value }}}}"}}
+            - file: {{path: {path}, state: absent}}
+            - debug: {{msg: "{{{{ value }}}}"}}
+    """)
+    assert run.messages("a") == ["first", "first"]
+    [warning] = run.of(Warned)
+    assert warning.message.startswith("vars_files keeps its last values: YAML parsing failed")

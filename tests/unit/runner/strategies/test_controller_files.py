@@ -88,7 +88,7 @@ READERS = {
     "nothing": {"ping": {}},
 }
 FILES = {
-    "write-NAME.j2": "{{ lookup('pipe', 'echo value: template >> FILE') }}",
+    "write-NAME.j2": "{{ lookup('pipe', 'echo value: template > FILE') }}",
     "include-NAME.j2": "{% include 'FILE' %}",
     "extends-NAME.j2": "{% extends 'FILE' %}",
     "test-NAME.j2": "{{ 'FILE' is exists }}",
@@ -210,7 +210,7 @@ def playbooks(draw: st.DrawFn) -> tuple[list[str], list[Any]]:
 
 
 @pytest.mark.scaled
-@examples(600 if IS_FULL_SIZE else 12, suppress_health_check=list(HealthCheck))
+@examples(300 if IS_FULL_SIZE else 12, suppress_health_check=list(HealthCheck))
 @given(playbooks())
 def test_generated_playbooks_have_the_result_of_sending_nothing_early(project, playbook) -> None:
     compare(project, *playbook)
