@@ -108,8 +108,9 @@ def test_neither_the_module_nor_the_command_shows_values(
     monkeypatch.setattr(executor, "manager_of", lambda cluster: ("a", client))
     monkeypatch.setattr(executor, "stack_locked", lambda own, *_: nullcontext((own, client)))
     monkeypatch.setattr(commands, "observe", lambda nodes, swarm, request: swarm)
+    store = SimpleNamespace(state_file=tmp_path / "no-state")
     cluster = SimpleNamespace(
-        store=None, nodes=[], view=lambda sessions: ClusterView([], FakeNodes())
+        store=store, nodes=[], view=lambda sessions: ClusterView([], FakeNodes())
     )
     stack = read_stack("st", [str(file)], {})
     network = {"Id": "net1", "Name": "st_default", "Scope": "swarm", "Driver": "overlay"}
