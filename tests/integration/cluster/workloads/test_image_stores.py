@@ -296,3 +296,25 @@ def test_a_rollback_finds_the_files_in_a_volume_of_the_image(lab):
     lab.run("deploy", "rollback", "old")
     assert lab.inside("old_db", "ls /data") == "precious"
     lab.run("deploy", "rm", "old", "--yes")
+
+
+def test_a_forced_update_runs_the_pushed_build_on_both_stores(lab: Lab, tmp_path: Path) -> None:
+    image, text, archive = f"{NO_REGISTRY}forced:1", tmp_path / "text", str(tmp_path / "app.tar")
+
+    def push_build(word: str) -> None:
+        text.write_text(word)
+        files = ("--deb", "busybox-static", "--add", f"{text}:/text")
+        lab.run("image", "pack", image, "-o", archive, *files)
+        lab.run("image", "push", archive)
+
+    (file := tmp_path / "compose.yaml").write_text(
+        f"services: {{app: {{image: '{image}', command: /bin/busybox sleep 999, "
+        "stop_grace_period: 0s, deploy: {mode: global}}}"
+    )
+    push_build("one")
+    lab.run("deploy", "stack", "-c", str(file), "forced")
+    push_build("two")
+    lab.run("docker", "service", "update", "--force", "--quiet", "forced_app")
+    for number in (1, 2):
+        task = lab.on(number, "sudo docker ps -q -f name=forced_app").strip()
+        assert lab.on(number, f"sudo docker exec {task} /bin/busybox cat /text").strip() == "two"
