@@ -234,7 +234,9 @@ class Placement:
         writers = [h for h in self._chosen.values() if self._snapshot.overlapping(h.data, used)]
         nodes = [own.node] if own else allowed(self._layout, spec)
         others = other_leaders(self._snapshot, spec, self._former(spec), self._deployed)
-        leader = next((home for home in (*writers, *others) if home.node in nodes), None)
+        leaders = [home for home in (*writers, *others) if home.node in nodes]
+        followed = constraints(self._snapshot.running.get(name, spec))
+        leader = max(leaders, key=lambda home: constraint(home.service) in followed, default=None)
         if self._is_settled_job(spec):  # Any update would run it again.
             self.nodes[name] = []
             return self._snapshot.running[name]

@@ -264,3 +264,10 @@ def test_a_finished_job_names_each_node_that_it_leaves(lab):
     lab.deploy(db=DB | {"deploy": {"mode": "global-job"}})
     output = lab.deploy(db=DB | on(3, "global-job"))
     assert "without the files that data has on lab-node-1, lab-node-2" in output
+
+
+def test_a_reader_keeps_following_the_same_writer(lab):
+    services = {"reader": {"image": "tool:1", "volumes": ["data:/data:ro"]}}
+    lab.deploy(db=DB, **services)
+    lab.deploy(second=DB, db=DB | {"deploy": {"replicas": 2}}, **services)
+    lab.run("deploy stack shop --exit-on-change")
