@@ -19,21 +19,26 @@ from pathlib import Path
 from typing import Any
 
 from provision.access import homes
+from provision.agent.docker.images import content_of
 from provision.agent.docker.networks import in_swarm
 from provision.agent.docker.stack_parts import KEEPS_LABEL, stack_objects
-from provision.agent.engine_api import Engine
+from provision.agent.engine_api import Engine, segment
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import manager_of
 from provision.cluster.images.bake import bake
+from provision.cluster.images.names import add_name, is_version_of, version_name
 from provision.cluster.placement.updates import set_labels
 from tests.software import DEBIAN
-from tests.stored.recordings import CREATE_IMAGE
+from tests.stored.recordings import CREATE_IMAGE, IMAGE
 
 STACKS = Path(__file__).with_name("stacks")
 RECORDS = Path(__file__).with_name("deployments")
 
 _REFUSED = (4, 5)
 """The exit codes of the releases for an invalid file."""
+
+_NEVER_READY = "order"
+"""A stack with a job that never ends. From 0.5.0 on, a first deployment refuses it or times out."""
 
 Objects = dict[str, list[dict[str, Any]]]
 
@@ -66,7 +71,7 @@ def replay(engine: Engine, objects: Objects) -> None:
     (node,) = engine.get("/nodes")
     labels = {homes.label(s["Name"]): "true" for s in objects["services"] if homes.has_home(s)}
     set_labels(engine, node["ID"], labels)
-    identities = {"<host>": in_swarm(engine, "host")["Id"]}
+    identities = {"<host>": in_swarm(engine, "host")["Id"]} | _builds(engine, objects)
     for kind, specs in objects.items():
         for spec in _replaced(specs, identities):
             if kind == "secrets":
@@ -74,6 +79,19 @@ def replay(engine: Engine, objects: Objects) -> None:
             # Unlike `post`, this adds nothing to the Spec.
             created = json.loads(engine.fetch("POST", f"/{kind}/create", None, spec)[1])
             identities[f"<{spec['Name']}>"] = created.get("ID") or created["Id"]
+
+
+def _builds(engine: Engine, objects: Objects) -> dict[str, str]:
+    """Tag this node's build of the image, and map the recorded build's name to that tag.
+
+    From 0.6.0 on, services run a tag that depends on the content, and so on the times of files.
+    """
+    images = {spec["TaskTemplate"]["ContainerSpec"]["Image"] for spec in objects["services"]}
+    recorded = [image for image in images if is_version_of(image, IMAGE)]
+    own = version_name(IMAGE, content_of(engine.get(f"/images/{segment(IMAGE)}/json")))
+    if recorded:
+        add_name(engine, IMAGE, own)
+    return dict.fromkeys(recorded, own)
 
 
 def _replaced(data: Any, words: dict[str, str]) -> Any:
@@ -100,10 +118,12 @@ def record(program: Path, folder: Path) -> dict[str, Objects]:
         run("ssh", f"{cluster}-node-1", CREATE_IMAGE)
         engine = manager_of(Cluster.open(state, cluster))[1]
         for stack in sorted(path.name for path in STACKS.iterdir()):
-            code = run("deploy", "stack", "-c", copy_project(stack, folder), stack, check=False)
+            limit = ("--timeout", "30") if stack == _NEVER_READY else ()
+            file = copy_project(stack, folder)
+            code = run("deploy", "stack", "-c", file, *limit, stack, check=False)
             if code == 0:
                 stacks[stack] = capture(engine, stack)
-            elif code not in _REFUSED:
+            elif code not in _REFUSED and stack != _NEVER_READY:
                 sys.exit(f"error: the deployment of stack {stack} exited with {code}")
         return stacks
     finally:

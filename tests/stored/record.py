@@ -3,7 +3,7 @@
     python -m tests.stored.record RELEASE [PROGRAM]
 
 PROGRAM is the release's ``provision``; the default is the one next to this Python. The recording
-needs a Docker Engine, Vagrant and restic, and runs one node at a time.
+needs a Docker Engine, Vagrant and restic, and runs up to two nodes.
 """
 
 from __future__ import annotations
@@ -31,11 +31,15 @@ from tests.stored.recordings import (
     KEY,
     NETWORK,
     PASSPHRASE,
+    REPLACEMENT,
     ROOT,
     STACK,
     STORE_DATA,
+    UNUSED,
     VALUE,
     VERSIONS,
+    WORKER,
+    WORKER_STACK,
 )
 
 NODE = f"{CLUSTER}-node-1"
@@ -54,8 +58,19 @@ COMPOSE = """\
 services:
   db:
     image: $IMAGE
-    command: [sh, -c, "echo $VERSION | tee -a /rows/log /files/log; trap exit TERM; sleep 9d& wait"]
-    volumes: ["/usr:/usr:ro", "rows:/rows", "/srv/files:/files", "./page:/page:ro"]
+    command:
+      - sh
+      - -c
+      - >-
+        echo $VERSION | tee -a /rows/log /files/log /anonymous/log /state/log;
+        trap exit TERM; sleep 9d& wait
+    volumes:
+      - /usr:/usr:ro
+      - rows:/rows
+      - /srv/files:/files
+      - /anonymous
+      - ./state:/state
+      - ./page:/page:ro
     secrets: [password]
     deploy: {endpoint_mode: dnsrr, labels: {provision.dump: cat /rows/log}}
     depends_on: {migrate: {condition: service_completed_successfully}}
@@ -64,8 +79,23 @@ services:
     command: ["true"]
     volumes: ["/usr:/usr:ro"]
     deploy: {endpoint_mode: dnsrr}
-volumes: {rows: {}}
+  agent:
+    image: $IMAGE
+    command: [sh, -c, "echo $VERSION >>/metrics/log; trap exit TERM; sleep 9d& wait"]
+    volumes: ["/usr:/usr:ro", "metrics:/metrics"]
+    deploy: {endpoint_mode: dnsrr, mode: global}
+volumes: {rows: {}, metrics: {}}
 secrets: {password: {environment: VERSION}}
+"""
+
+ON_WORKER = f"""\
+services:
+  db:
+    image: {IMAGE}
+    command: [sh, -c, "echo {VALUE} | tee /rows/log /files/log; trap exit TERM; sleep 9d& wait"]
+    volumes: ["/usr:/usr:ro", "rows:/rows", "/srv/files:/files"]
+    deploy: {{endpoint_mode: dnsrr, placement: {{constraints: [node.role==worker]}}}}
+volumes: {{rows: {{}}}}
 """
 
 
@@ -77,15 +107,34 @@ class Release:
         self.output = output
 
     def run(self, workspace: str, *arguments: str | Path, check: bool = True, **env: str) -> None:
-        environment = {
+        environment = self.environment(workspace) | env
+        subprocess.run([self.program, *arguments], cwd=ROOT, env=environment, check=check)
+
+    def interrupt(self, workspace: str, *arguments: str, at: str) -> None:
+        """Run a command, and kill it when it prints a text."""
+        with subprocess.Popen(
+            [self.program, *arguments],
+            cwd=ROOT,
+            env=self.environment(workspace) | {"PYTHONUNBUFFERED": "1"},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        ) as process:
+            for line in process.stdout:
+                print(line, end="")
+                if at in line:
+                    process.kill()
+                    return
+        sys.exit(f"error: `provision {' '.join(arguments)}` ended before it printed {at!r}")
+
+    def environment(self, workspace: str) -> dict[str, str]:
+        return {
             **os.environ,
             "LOGNAME": "user",
             "PROVISION_CLUSTER": CLUSTER,
             "PROVISION_DIR": str(ROOT / workspace),
             "PROVISION_PASSPHRASE": PASSPHRASE,
-            **env,
         }
-        subprocess.run([self.program, *arguments], cwd=ROOT, env=environment, check=check)
 
     def keep(self, workspace: str) -> None:
         """Record the files of the cluster in a workspace."""
@@ -109,9 +158,9 @@ def cluster_folder(workspace: str) -> Path:
     return ROOT / workspace / "clusters" / CLUSTER
 
 
-def on_node(command: str) -> None:
+def on_node(command: str, node: str = NODE) -> None:
     config = cluster_folder("docker") / "ssh_config"
-    subprocess.run(["ssh", "-F", config, NODE, "sudo sh -e"], input=command.encode(), check=True)
+    subprocess.run(["ssh", "-F", config, node, "sudo sh -e"], input=command.encode(), check=True)
 
 
 def create_node(release: Release, *options: str) -> None:
@@ -141,6 +190,8 @@ def record_stack(release: Release) -> None:
     for version in VERSIONS:
         (ROOT / "page").write_text(f"{version}\n")
         release.run("docker", "deploy", "stack", STACK, IMAGE=IMAGE, VERSION=version)
+    on_node(f"docker volume create --label com.docker.stack.namespace={STACK} {UNUSED}")
+    on_node(f"docker run --rm -v /usr:/usr:ro -v {UNUSED}:/a {IMAGE} sh -c 'echo {VALUE} >/a/note'")
     (cluster_folder("docker") / "group_vars" / "all" / "proxies.yml").unlink(missing_ok=True)
     folder, password = ROOT / "repository", ROOT / "password"
     password.touch(mode=0o600)
@@ -168,6 +219,19 @@ def record_exports(release: Release) -> None:
     release.keep("docker")
     release.run("imported", "cluster", "import", release.output / "ann.cluster")
     release.keep("imported")
+
+
+def record_replacement(release: Release) -> None:
+    """Record the copy of a worker's data that remains if its replacement is interrupted."""
+    release.run("docker", "up", "--nodes", "2")
+    release.run("docker", "bootstrap")
+    on_node(f"mkdir /srv/files; {CREATE_IMAGE}", WORKER)
+    (ROOT / "worker.yaml").write_text(ON_WORKER)
+    release.run("docker", "deploy", "stack", "-c", "worker.yaml", WORKER_STACK)
+    release.interrupt("docker", "node", "replace", WORKER, "--yes", at=": destroyed")
+    command = ["tar", "--owner=0", "--group=0", "-czf", release.output / REPLACEMENT, "replacing"]
+    subprocess.run(command, cwd=cluster_folder("docker"), check=True)
+    shutil.rmtree(cluster_folder("docker") / "replacing")
 
 
 def record_server(release: Release) -> None:
@@ -205,6 +269,7 @@ def main(name: str, program: str = str(Path(sys.executable).with_name("provision
         record_cluster(release)
         record_stack(release)
         record_exports(release)
+        record_replacement(release)
         record_server(release)
         release.run("docker", "down", "--yes")
         record_vagrant(release)

@@ -38,6 +38,15 @@ WITH_BACKUP = [release for release in RELEASES if (DATA / release / BACKUP).exis
 STACK, VERSIONS = "shop", ("one", "two")
 """The stack in a cluster backup, and the text that each of its releases has in several places."""
 
+UNUSED = "spare"
+"""From 0.6.0 on, a volume of the stack that no service mounts. It has the file ``note``."""
+
+REPLACEMENT = "replacement.tar.gz"
+WITH_REPLACEMENT = [release for release in RELEASES if (DATA / release / REPLACEMENT).exists()]
+
+WORKER, WORKER_STACK = f"{CLUSTER}-node-2", "depot"
+"""The node whose replacement was interrupted, and the stack that has its home there."""
+
 
 def unpack_backup(release: str, folder: Path) -> Path:
     """Write the restic repository of a release into a folder, and return its path."""

@@ -227,6 +227,11 @@ def test_a_cluster_backup_comes_back_with_its_homes_and_releases(
     assert words("/page", "/run/secrets/password") == [first, first]
     for log in (words("/rows/log"), words("/files/log")):
         assert (*log[:2], log[-1]) == (first, second, first)
+    if release != "0.5.0":
+        metrics = lab.run("deploy", "exec", f"{STACK}_agent", "cat", "/metrics/log").stdout.split()
+        for log in (words("/anonymous/log"), words("/state/log"), metrics):
+            assert (*log[:2], log[-1]) == (first, second, first)
+        assert volume_file(partial(lab.on, 1), recordings.UNUSED, "note").strip() == VALUE
     assert json.loads(lab.run("cluster", "home", "--json").stdout) == [home]
     lab.wait_until_healthy()
 
