@@ -1,4 +1,6 @@
-"""Generate sequences of edits to a stack, deploy each, and check what every deployment promises.
+"""Generate sequences of edits to stacks, deploy each, and check what every command promises.
 
-The same sequences run on simulated machines and on real nodes.
+``plots`` generates the edits, ``story`` applies them to the files of ``project``, and ``stack``
+deploys those. ``ledger`` judges the rows that the tasks see. The same stories run in a
+``simulation`` and ``on_nodes``.
 """

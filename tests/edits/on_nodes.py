@@ -1,5 +1,6 @@
-"""Tell stories on real nodes, each with a stack of its own."""
+"""Tell stories on real nodes, each with stacks of its own."""
 
+import fcntl
 import json
 import multiprocessing
 import os
@@ -9,10 +10,8 @@ import sys
 import time
 import traceback
 from collections import Counter
-from concurrent.futures import ProcessPoolExecutor
-
-from hypothesis import HealthCheck, Phase, assume, given, seed, settings
-from hypothesis import strategies as st
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import contextmanager, nullcontext
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_of
@@ -20,101 +19,210 @@ from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.registry import registry_of
 from tests import forked
-from tests.edits.project import NESTED
-from tests.edits.story import BEGINNINGS, EDITS, Sight, Story, Task
+from tests.edits.plots import ACTIONS, generated
+from tests.edits.project import volume_of
+from tests.edits.story import Story
+from tests.edits.world import FOLDERS, Sight, Task
 from tests.software import NO_REGISTRY
+from tests.waiting import eventually
 
-# Like a database, it goes on writing for a while after it was told to stop.
-WRITER = b"""
+# Like a database, it holds a file open, and goes on writing for a while after it was told to stop.
+# A job has ended before anybody can look into it, so its row is a report of what it saw.
+WRITER = f"""
 [ -z "$BROKEN" ] || exit 1
-note() { [ -z "$DATA" ] || echo "$1 $WHO" >>"$DATA/log"; }
+if [ -n "$JOB" ]; then
+    report=$(busybox env; echo --; busybox cat /version; echo; echo --; busybox ls "$DATA"; echo --
+        busybox find {" ".join(FOLDERS)} -type f 2>/dev/null; echo --)
+    echo "$report" >"$DATA/ran-$WHO"
+    exit
+fi
+[ -n "$READS" ] || folder=$DATA
+note() {{ [ -z "$folder" ] || echo "$1 $WHO" >>"$folder/log"; }}
 trap 'busybox sleep 2; note stop; exit' TERM HUP
 note start
 busybox httpd -h /bin
+[ -z "$folder" ] || [ -n "$CLOSES_FILES" ] || exec 3<>"$folder/lock"
 busybox sleep 9999 & wait
-"""
+""".encode()
 
 LOOK = """
 import contextlib, glob, json, os, secrets, sys
+prefix, folders = sys.argv[1], sys.argv[2:]
 tasks, stored, logs = {}, [], []
-for process in glob.glob("/proc/[0-9]*"):
-    with contextlib.suppress(OSError):
-        env = dict(e.partition("=")[::2] for e in open(process + "/environ").read().split("\\0"))
-        if env.get("WHO", "").startswith(sys.argv[1]) and env["WHO"] not in tasks:
-            rows, row, version = [], "", open(process + "/root/version").read()
-            if "DATA" in env:
-                folder, row = process + "/root" + env["DATA"], "ack-" + secrets.token_hex(6)
-                rows = os.listdir(folder)
-                open(folder + "/" + row, "x").close()
-            tasks[env["WHO"]] = env["WHO"], env, version, rows, row
+def variables(lines):
+    return dict(line.partition("=")[::2] for line in lines)
 for top in ("/var/lib/docker/volumes", "/srv"):
     for folder, _, names in os.walk(top):
         stored += names
         with contextlib.suppress(OSError):
-            logs.append([line.split() for line in open(folder + "/log") if sys.argv[1] in line])
-print(json.dumps([list(tasks.values()), stored, logs]))
+            logs.append([line.split() for line in open(folder + "/log") if prefix in line])
+        for name in (name for name in names if name.startswith("ran-" + prefix)):
+            with contextlib.suppress(OSError, ValueError):
+                parts = open(folder + "/" + name).read().split("--\\n")
+                env, (version,), rows, paths, _ = (part.splitlines() for part in parts)
+                visible = [os.path.basename(path) for path in paths]
+                tasks[name[4:]] = variables(env), version, rows, visible, name
+for process in glob.glob("/proc/[0-9]*"):
+    with contextlib.suppress(OSError):
+        env, root = variables(open(process + "/environ").read().split("\\0")), process + "/root"
+        if env.get("WHO", "").startswith(prefix) and env["WHO"] not in tasks and "JOB" not in env:
+            version, row = open(root + "/version").read(), ""
+            rows = os.listdir(root + env["DATA"]) if env["DATA"] else []
+            visible = [n for top in folders for *_, names in os.walk(root + top) for n in names]
+            if env["DATA"] and "READS" not in env:
+                row = "ack-" + secrets.token_hex(6)
+                open(root + env["DATA"] + "/" + row, "x").close()
+                stored.append(row)
+            tasks[env["WHO"]] = env, version, rows, visible, row
+print(json.dumps([tasks, stored, logs]))
 """
 
 
-class _WithVolume(Settings):
-    def config(self):
-        return super().config() | {"Volumes": {NESTED: {}}}
+def _settings(image):
+    class WithVolume(Settings):
+        def config(self):
+            return super().config() | {"Volumes": {volume_of(image): {}}}
+
+    return (WithVolume if volume_of(image) else Settings)(command=["sh", "/writer"])
 
 
 class RealNodes:
     no_registry = NO_REGISTRY
 
     def __init__(self, lab, files, number):
-        cluster = Cluster.open(lab.folder / ".provision", lab.cluster)
-        self.lab, self.files, self.nodes = lab, files, range(1, len(cluster.nodes) + 1)
-        self.stack, self.port = f"story{number}", 10000 + 100 * number
+        self.lab, self.files = lab, files
+        self.stack, self.port = f"story{number:03}", 10000 + 100 * number
+        cluster = self._cluster()
+        self.hosts = {node.index: node.name for node in cluster.nodes}
         self.registry = f"{registry_of(cluster).address}/"
-        self.managers = [engine_of(cluster, n.name) for n in cluster.nodes if n.swarm == "manager"]
+        self._down, self._is_alone, self._stored, self._runs = 0, False, {}, set()
+        self._connect()
+
+    def _cluster(self):
+        return Cluster.open(self.lab.folder / ".provision", self.lab.cluster)
+
+    def _connect(self):
+        cluster = self._cluster()
+        managers = (n for n in cluster.nodes if n.swarm == "manager" and n.index != self._down)
+        self.managers = [engine_of(cluster, node.name) for node in managers]
 
     def run(self, folder, arguments, kill=0):
-        command = [sys.executable, "-m", "provision", "--cluster", self.lab.cluster, *arguments]
+        arguments = ["--cluster", self.lab.cluster, *arguments]
         environment = os.environ | {"PROVISION_DIR": str(self.lab.folder / ".provision")}
-        if not kill:
+        with self._turn():
+            if kill:
+                return _run_and_kill(arguments, folder, environment, kill)
             ended = forked.run(
-                command[3:], cwd=folder, env=environment, timeout=900, merge_output=True
+                arguments, cwd=folder, env=environment, timeout=900, merge_output=True
             )
-            return ended.returncode, ended.stdout
-        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
-        with subprocess.Popen(command, cwd=folder, env=environment, **pipes) as process:
-            output, steps = "", 0
-            for line in process.stdout:
-                output += line
-                steps += not any(word in line for word in ("using ", "warning: "))
-                if steps > kill % 4:
-                    time.sleep(kill // 4 * 0.03)  # Some moments lie within a step.
-                    process.kill()
-        return None if process.returncode < 0 else process.returncode, output
+        return ended.returncode, ended.stdout
+
+    def _provision(self, *arguments):
+        code, output = self.run(self.lab.folder, arguments)
+        assert code == 0, output
+
+    def _turn(self):
+        return nullcontext() if self._is_alone else self._lock(fcntl.LOCK_SH)
+
+    @contextmanager
+    def _lock(self, kind):
+        folder = self.lab.folder
+        with (folder / "queue").open("w") as queue, (folder / "turn").open("w") as turn:
+            fcntl.flock(queue, fcntl.LOCK_EX)  # Otherwise, shared locks could overlap forever.
+            fcntl.flock(turn, kind)
+            fcntl.flock(queue, fcntl.LOCK_UN)
+            yield
+
+    @contextmanager
+    def alone(self):
+        with self._lock(fcntl.LOCK_EX):
+            self._is_alone = True
+            try:
+                yield
+            finally:
+                self._is_alone = False
+
+    def _on_each(self, command, check=True):
+        """Run a command on the nodes that are up, and return the output of each."""
+        nodes = [node for node in self.hosts if node != self._down]
+        with ThreadPoolExecutor() as pool:
+            outputs = pool.map(lambda node: self.lab.on(node, command, check=check), nodes)
+            return dict(zip(nodes, outputs, strict=True))
 
     def look(self):
-        sight = Sight([], set(), set())
-        for node in self.nodes:
-            command = shlex.join(["sudo", "python3", "-c", LOOK, f"{self.stack}_"])
-            tasks, stored, logs = json.loads(self.lab.on(node, command))
-            sight.tasks.extend(Task(*task) for task in tasks)
-            sight.stored.update(stored)
+        command = shlex.join(["sudo", "python3", "-c", LOOK, self.stack, *FOLDERS])
+        tasks, overlaps = [], set()
+        for node, output in self._on_each(command).items():
+            seen, self._stored[node], logs = json.loads(output)
+            own = [Task(name, node, *seen[name]) for name in seen if name not in self._runs]
+            self._runs |= {task.name for task in own if task.is_job}
+            tasks += own
             for log in logs:
-                sight.overlaps.update(_overlaps(log, [task[0] for task in tasks]))
-        return sight
+                overlaps.update(_overlaps(log, seen))
+        # A node that is down counts with the rows that it had last.
+        return Sight(tasks, set().union(*self._stored.values()), overlaps)
 
     def publish(self, image, version):
         texts = {"/writer": WRITER, "/version": version.encode()}
         tree = Tree(self.files, {"/bin/sh": "/bin/busybox"}, texts)
-        kind = _WithVolume if "nested" in image else Settings
-        pack(image, tree, kind(command=["sh", "/writer"]), self.lab.folder / f"{self.stack}.tar")
+        pack(image, tree, _settings(image), self.lab.folder / f"{self.stack}.tar")
         options = ["--registry"] * image.startswith(self.registry)
-        self.lab.run("image", "push", *options, f"{self.stack}.tar")
+        self._provision("image", "push", *options, f"{self.stack}.tar")
+
+    def create_volume(self, node, name, row=""):
+        self.lab.on(node, f"sudo docker volume create {name}")
+        if row:
+            self.lab.on(node, f"sudo touch /var/lib/docker/volumes/{name}/_data/{row}")
+            self._stored.setdefault(node, []).append(row)
+
+    def create_folder(self, path):
+        self._on_each(f"sudo mkdir -p {path}")
 
     def crash(self, task):
-        for node in self.nodes:
-            self.lab.on(node, f"sudo docker kill {task.name}", check=False)
+        self.lab.on(task.node, f"sudo docker kill {task.name}", check=False)
         path = f"/tasks/{task.name.rpartition('.')[2]}"
-        while (row := self.managers[0].find(path)) and row["DesiredState"] == "running":
-            time.sleep(0.2)
+        eventually(
+            lambda: (self.managers[0].find(path) or {}).get("DesiredState") != "running",
+            "Swarm has noticed the crash",
+            interval=0.2,
+        )
+
+    @contextmanager
+    def without(self, node):
+        self._provision("machine", "stop", "--yes", self.hosts[node])
+        try:
+            self._down = node
+            self._await_state(node, "down")
+            yield
+        finally:
+            self._provision("machine", "start", self.hosts[node])
+            self._down = 0
+            self._await_state(node, "ready")
+
+    def _await_state(self, node, state):
+        command = f"sudo docker node inspect -f '{{{{.Status.State}}}}' {self.hosts[node]}"
+        eventually(
+            lambda: self.lab.on(1, command, check=False).strip() == state, f"the node is {state}"
+        )
+        eventually(
+            lambda: all(self._on_each("sudo docker info -f '{{.Swarm.NodeID}}'", False).values()),
+            "the other nodes answer",
+        )
+        self._connect()
+
+
+def _run_and_kill(arguments, folder, environment, kill):
+    command = [sys.executable, "-m", "provision", *arguments]
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
+    with subprocess.Popen(command, cwd=folder, env=environment, **pipes) as process:
+        output, steps = "", 0
+        for line in process.stdout:
+            output += line
+            steps += not any(word in line for word in ("using ", "warning: "))
+            if steps > kill % 4:
+                time.sleep(kill // 4 * 0.03)  # Some moments lie within a step.
+                process.kill()
+    return None if process.returncode < 0 else process.returncode, output
 
 
 def _overlaps(log, running):
@@ -126,20 +234,17 @@ def _overlaps(log, running):
                 yield other, name
 
 
-def generated(count, length, number):
-    """Return varied stories. The simplest ones, which Hypothesis tries first, are left out."""
-    stories = []
+def plots(count, seed):
+    """Return plots with a number of edits, which is a multiple of ten.
 
-    @seed(number)
-    @settings(max_examples=20 * count, phases=[Phase.generate], database=None,
-              suppress_health_check=list(HealthCheck))  # fmt: skip
-    @given(BEGINNINGS, st.lists(EDITS, min_size=length, max_size=length))
-    def collect(beginning, edits):
-        assume(len({edit.action for edit in edits}) > length // 2)
-        stories.append((beginning, edits))
-
-    collect()
-    return stories[::-20]
+    A node that is down disturbs all stories, so those with an outage are few and short.
+    """
+    others = tuple(action for action in ACTIONS if action != "outage")
+    long = generated(count // 10, 10, seed, others)
+    short = generated(1 + count // 50, 1, f"outages {seed}", ["outage"])
+    for index in range(len(short)):
+        long[index % len(long)][1].pop()
+    return [*long, *short]
 
 
 def tell_all(lab, stories, folder, at_once=3):
@@ -147,8 +252,14 @@ def tell_all(lab, stories, folder, at_once=3):
     lab.run("image", "registry")
     add_package(tree := Tree(), "busybox-static", folder)
     files = {"/bin/busybox": next(f for p, f in tree.files.items() if p.endswith("bin/busybox"))}
-    with ProcessPoolExecutor(at_once, multiprocessing.get_context("spawn")) as pool:
-        results = [pool.submit(_tell, lab, files, folder, *pair) for pair in enumerate(stories)]
+    results = []
+    for has_outage, workers in ((False, at_once), (True, 1)):
+        with ProcessPoolExecutor(workers, multiprocessing.get_context("spawn")) as pool:
+            results += [
+                pool.submit(_tell, lab, files, folder, number, plot)
+                for number, plot in enumerate(stories)
+                if any(edit.action == "outage" for edit in plot[1]) == has_outage
+            ]
     if errors := [error for result in results if (error := result.exception())]:
         raise ExceptionGroup("stories have failed", errors)
     return sum((result.result() for result in results), Counter())
@@ -158,8 +269,10 @@ def _tell(lab, files, folder, number, plot):
     world = RealNodes(lab, files, number)
     story = Story(world, folder / world.stack)
     try:
-        story.tell(*plot)
+        counts = story.tell(*plot)
     finally:
-        (folder / f"{world.stack}.log").write_text("\n".join([*story.log, traceback.format_exc()]))
-    lab.run("deploy", "rm", "--yes", world.stack)
-    return story.counts
+        log = [str(plot), *story.witness.log, traceback.format_exc()]
+        (folder / f"{world.stack}.log").write_text("\n".join(log))
+    for stack in story.witness.stacks:
+        assert stack.run("rm", "--yes").code == 0
+    return counts

@@ -4,77 +4,154 @@ import copy
 import json
 from dataclasses import dataclass, field
 
-STORAGES = ("named", "anonymous", "nested", "folder", "seeded", "none")
-NESTED = "/data/inner"
-"""The ``VOLUME`` of the images whose names end with "nested"."""
+MAIN_FILE = "compose.yaml"
+
+_IMAGE_VOLUMES = {"below": "/data/inner", "above": "/data", "beside": "/side"}
+_NOT_FOR_JOBS = ("deploy.update_config", "deploy.rollback_config", "deploy.restart_policy")
+_NOT_FOR_JOBS += ("restart", "healthcheck", "ports")
+
+
+def volume_of(image):
+    """Return the ``VOLUME`` of an image, or ""."""
+    return _IMAGE_VOLUMES.get(image.rpartition("-")[2].partition(":")[0], "")
 
 
 @dataclass
 class Service:
-    """A service. ``number`` outlasts its name, and ``store`` says which data the file means."""
+    """A service. ``number`` outlasts its name, and ``store`` says which data the file means.
+
+    Parameters:
+        device: the folder in the ``driver_opts`` of its volume.
+        by_path: it mounts the volume's folder below /var/lib/docker.
+    """
 
     number: int
-    storage: str
     store: str
-    is_pulled: bool
+    storage: str
+    mode: str = "replicated"
     replicas: int = 1
+    node: int = 0
+    is_pulled: bool = False
+    closes_files: bool = False
+    reads: bool = False
+    device: str = ""
+    by_path: bool = False
+    file: str = MAIN_FILE
     settings: dict = field(default_factory=dict)
     needs: int | None = None
 
     @property
-    def volume(self):
-        return {
-            "anonymous": "/data",
-            "folder": f"./{self.store}:/data",
-            "seeded": f"./{self.store}:/data",
-            "none": None,
-        }.get(self.storage, f"{self.store}:/data")
+    def is_job(self):
+        return self.mode.endswith("job")
+
+    @property
+    def is_single(self):
+        return self.mode == "replicated" and self.replicas == 1
+
+    @property
+    def data(self):
+        """Return the folder of its rows in the container, or ""."""
+        return "" if self.storage == "none" else _IMAGE_VOLUMES.get(self.storage, "/data")
+
+    def volume_name(self, world, stack):
+        is_of_stack = self.storage not in ("shared", "external", "missing", "path")
+        return f"{stack}_{self.store}" if is_of_stack else f"{world.stack}-{self.store}"
 
     def image(self, world):
         host = world.registry if self.is_pulled else world.no_registry
-        kind = "nested" if self.storage == "nested" else "plain"
-        return f"{host}{world.stack}-{kind}:1"
+        layout = self.storage if self.storage in _IMAGE_VOLUMES else "plain"
+        return f"{host}{world.stack}-{layout}:1"
 
-    def section(self, world, services):
-        environment = {"WHO": "{{.Task.Name}}", "NUMBER": self.number, "STORE": self.store}
-        if self.volume:
-            environment["DATA"] = NESTED if self.storage == "nested" else "/data"
-        section = {"image": self.image(world), "environment": environment, "deploy": {}}
+    def nodes(self, world):
+        """Return the nodes that the constraint from ``node`` allows."""
+        if self.node > 0:
+            return [self.node]
+        return [node for node in world.hosts if node != -self.node]
+
+    def section(self, world, stack, neighbors):
+        """Return its part of a file. It can depend on ``neighbors``."""
+        section = {"image": self.image(world), "environment": self._environment(), "deploy": {}}
+        if self.mode != "replicated":
+            section["deploy"]["mode"] = self.mode
         for path, value in copy.deepcopy(self.settings).items():
-            outer, _, key = path.rpartition(".")
-            section.get(outer, section)[key] = value
-        if section["deploy"].get("mode") != "global":
-            section["deploy"]["replicas"] = self.replicas
-        section.setdefault("volumes", []).extend(filter(None, [self.volume]))
+            if not (self.is_job and path in _NOT_FOR_JOBS):
+                outer, _, key = path.rpartition(".")
+                section.get(outer, section)[key] = value
+        self._place(section["deploy"], world)
+        if self.storage != "none":
+            section.setdefault("volumes", []).append(self._mount(world, stack))
         if self.storage == "seeded":
             section["deploy"]["labels"] = {"provision.seed": "/data"}
         section["depends_on"] = {
             name: {"condition": "service_healthy"}
-            for name, other in services.items()
+            for name, other in neighbors.items()
             if other.number == self.needs
         }
         return json.loads(json.dumps(section).replace("$PORT", str(world.port + self.number)))
 
+    def volume(self, world, stack):
+        """Return the entry of its store under the file's ``volumes``."""
+        name = self.volume_name(world, stack)
+        if self.storage in ("external", "missing"):
+            return {"name": name, "external": True}
+        entry = {"name": name} if self.storage == "shared" else {}
+        if self.device:
+            entry["driver_opts"] = {"type": "none", "o": "bind", "device": self.device}
+        return entry
 
-def write(folder, world, services, version):
+    def _environment(self):
+        values = {"WHO": "{{.Task.Name}}", "NUMBER": self.number, "STORE": self.store}
+        values |= {"STORAGE": self.storage, "DATA": self.data}
+        flags = {"JOB": self.is_job, "READS": self.reads, "CLOSES_FILES": self.closes_files}
+        return values | {name: "yes" for name, is_set in flags.items() if is_set}
+
+    def _place(self, deploy, world):
+        if "global" not in deploy.get("mode", ""):
+            deploy["replicas"] = self.replicas
+        else:
+            deploy.get("placement", {}).pop("max_replicas_per_node", None)
+        if self.node:
+            operator = "==" if self.node > 0 else "!="
+            constraint = f"node.hostname{operator}{world.hosts[abs(self.node)]}"
+            deploy.setdefault("placement", {})["constraints"] = [constraint]
+
+    def _mount(self, world, stack):
+        if self.storage == "anonymous":
+            return "/data"
+        source = self.store
+        if self.storage in ("folder", "seeded"):
+            source = f"./{self.store}"
+        elif self.by_path:
+            source = f"/var/lib/docker/volumes/{self.volume_name(world, stack)}/_data"
+        target = "/data/inner" if self.storage == "above" else "/data"
+        return f"{source}:{target}{':ro' * self.reads}"
+
+
+def file_names(services):
+    """Return the Compose files that have services, the main one first."""
+    return sorted({service.file for service in services.values()})
+
+
+def write(folder, world, stack, services, version):
     """Write a project. ``version`` is in its secret, its config and its mounted files."""
-    sections = {name: service.section(world, services) for name, service in services.items()}
     files = {
         ".env": "COMPOSE_PROFILES=on",
         "app.env": f"VERSION={version}",
         "site/page": f"page {version}",
         "base.yaml": "services: {base: {labels: {extended: 'yes'}}}",
-        "compose.yaml": json.dumps(
+        **{f"{s.store}/sample": "sample" for s in services.values() if s.storage == "seeded"},
+    }
+    for file in file_names(services):
+        own = {name: service for name, service in services.items() if service.file == file}
+        files[file] = json.dumps(
             {
-                "services": sections,
-                "volumes": {service.store: {} for service in services.values()},
+                "services": {name: s.section(world, stack, own) for name, s in own.items()},
+                "volumes": {s.store: s.volume(world, stack) for s in own.values()},
                 "networks": {"back": {}},
                 "secrets": {"key": {"content": f"key {version}"}},
                 "configs": {"text": {"content": f"text {version}"}},
             }
-        ),
-        **{f"{s.store}/sample": "sample" for s in services.values() if s.storage == "seeded"},
-    }
+        )
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)

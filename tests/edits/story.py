@@ -1,143 +1,78 @@
-"""Edit and deploy a stack, and judge each result by what the containers see."""
+"""The edits of a story. Each changes the files or the cluster, and checks its own promises."""
 
 import copy
-import itertools
 import re
-from collections import Counter, defaultdict
-from dataclasses import replace
-from typing import NamedTuple, Protocol
-
-from hypothesis import strategies as st
+from collections import defaultdict
+from dataclasses import asdict, replace
 
 from provision.agent.docker.stack import StackChange
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleTask
 from provision.stacks.project import read_stack
-from provision.stacks.releases import History
-from tests.edits import project
-from tests.edits.project import STORAGES, Service
+from tests.edits.plots import VOLUMES, Kind
+from tests.edits.project import MAIN_FILE, Service
 from tests.edits.settings import SETTINGS
+from tests.edits.stack import Stack, Stuck, Witness
 
-
-class Task(NamedTuple):
-    """A running container. ``rows`` is what it found in its data before it wrote ``written``."""
-
-    name: str
-    environment: dict
-    version: str
-    rows: list
-    written: str
-
-    @property
-    def service(self):
-        return self.name.partition(".")[0]
-
-
-class Sight(NamedTuple):
-    """A stack's tasks, the rows on all disks, and the pairs of tasks that wrote at once."""
-
-    tasks: list[Task]
-    stored: set[str]
-    overlaps: set[tuple[str, str]]
-
-
-class World(Protocol):
-    """A cluster. Images from the registry begin with ``registry``, and others ``no_registry``."""
-
-    stack: str
-    port: int
-    registry: str
-    no_registry: str
-    managers: list[Engine]
-
-    def run(self, folder, arguments, kill=0) -> tuple[int | None, str]:
-        """Return a command's exit code and output. ``kill`` ends it after that many events."""
-
-    def look(self) -> Sight:
-        """Let each task read its data, and write a row."""
-
-    def publish(self, image, version) -> None:
-        """Give an image's name a new content, in the registry or on the nodes."""
-
-    def crash(self, task) -> None: ...
-
-
-class Edit(NamedTuple):
-    """A method of ``Story``, with everything that any of them needs to choose."""
-
-    action: str
-    service: int = 0
-    choice: int = 0
-    setting: str = "environment.LEVEL"
-    kill: int = 0
-    goes_on: bool = False
-
-
-ACTIONS = (
-    *("change", "change", "change", "unset", "rename", "rename", "scale", "scale", "roll_back"),
-    *("check_out", "add", "drop", "share", "switch_data", "rebuild", "move_tag", "fail"),
-    *("touch_files", "depend", "switch_image", "remove_stack"),
-)
-EDITS = st.builds(
-    Edit,
-    st.sampled_from(ACTIONS),
-    st.integers(0, 3),
-    st.integers(0, 11),
-    st.sampled_from(sorted(SETTINGS)),
-    st.sampled_from([0] * 36 + list(range(1, 13))),
-    st.booleans(),
-)
-BEGINNINGS = st.tuples(st.lists(st.integers(0, 11), min_size=1, max_size=2), st.booleans())
-"""The choices for the first services, and whether the module docker_stack deploys them."""
-
-_REFUSALS = re.compile(
-    "cannot change the mode|constraints of service .* exclude|does not allow|has no release"
-    "|which is not in the files|unclear whether"
-)
+_MOST_SERVICES = 4
+_OF_SEVERAL_STACKS = ("shared", "external", "missing", "path")
+_HELD_BY_OTHERS = re.compile("cannot follow|other containers on .* write to|under the same name")
 
 
 class Story:
-    """One stack through its edits. ``counts`` has the numbers of actions and of their outcomes."""
+    """Stacks through their edits. ``stack`` and ``name`` are those of the service being edited."""
 
     def __init__(self, world, folder):
-        self.world, self.folder, self.counts = world, folder / "checkout", Counter()
-        self.services, self.version, self.numbers = {}, 0, itertools.count(1)
-        self.images, self.rows, self.releases = {}, defaultdict(set), {}
-        self.tasks, self.foreign, self.sharing, self.spread = [], set(), set(), set()
-        self.log, self.edit, self.is_settled = [], Edit("begin"), True
+        self.world, self.folder, self.witness = world, folder, Witness(world)
+        self.ledger, self.numbers = self.witness.ledger, self.witness.numbers
+        self.stack = self._new_stack(world.stack)
+        self.foreign, self.moved = set(), set()
 
     def tell(self, beginning, edits):
+        """Apply the edits, and return the counts of actions and of their outcomes."""
         try:
             self.begin(*beginning)
             for self.edit in edits:
-                self.log.append(f"\n{self.edit}")
-                self.counts.update(["edits", self.edit.action])
-                self.name = list(self.services)[self.edit.service % len(self.services)]
-                self.before = copy.deepcopy(self.services)
-                getattr(self, self.edit.action)(self.services[self.name], self.edit.choice)
+                self._apply()
         except Exception as error:
-            error.add_note("\n".join([str(beginning), *self.log[-40:], str(self.services)]))
+            error.add_note("\n".join([f"{beginning}, {edits}", *self.witness.log[-40:]]))
             raise
+        return self.witness.counts
 
-    def begin(self, choices, is_foreign):
-        for choice in choices:
-            self._create(choice % 3 if is_foreign else choice)
-        if is_foreign:
-            self._write()
-            stack = read_stack(self.world.stack, [str(self.folder / "compose.yaml")], {})
-            arguments = {"name": stack.name, "resolve_image": "never", "wait_timeout": 120}
-            task = ModuleTask(defaultdict(bool, arguments | stack.data()))
-            StackChange(task, self.world.managers[0]).present()
-            self._look()
-            self.foreign = {task.name for task in self.tasks}
-        else:
-            self._deploy()
+    def _apply(self):
+        edit, stacks = self.edit, self.witness.stacks
+        self.witness.log.append(f"\n{edit}")
+        self.witness.counts.update(["edits", edit.action])
+        names = [(stack, name) for stack in stacks for name in stack.services]
+        self.stack, self.name = names[edit.service % len(names)]
+        self.stack.before = copy.deepcopy(self.stack.services)
+        try:
+            getattr(self, edit.action)(self.stack.services[self.name], edit.choice)
+        except Stuck:
+            self.witness.counts["stuck"] += 1
+
+    def begin(self, kinds, is_foreign):
+        stack = self.stack
+        services = [self._create(stack, kind) for kind in kinds]
+        if not is_foreign:
+            self._check_start(services, stack.deploy())
+            return
+        stack.write()
+        stack.files.add(None)
+        content = read_stack(stack.name, [str(stack.folder / MAIN_FILE)], {})
+        arguments = {"name": stack.name, "resolve_image": "never", "wait_timeout": 120}
+        task = ModuleTask(defaultdict(bool, arguments | content.data()))
+        StackChange(task, self.world.managers[0]).present()
+        self.witness.look()
+        self.foreign = {task.name for task in self.witness.tasks}
+
+    # Settings
 
     def change(self, service, choice):
-        key = self.edit.setting
-        service.settings[key] = SETTINGS[key][choice % len(SETTINGS[key])]
-        if key == "deploy.mode" and self._full(self.name) not in self._specs():
-            del service.settings[key]
+        key, is_deployed = self.edit.setting, self._is_deployed()
+        if key == "deploy.placement":
+            self._give_home()
+        if key != "deploy.mode" or (is_deployed and not service.is_job):
+            service.settings[key] = SETTINGS[key][choice % len(SETTINGS[key])]
         self._deploy()
 
     def unset(self, service, choice):
@@ -147,230 +82,435 @@ class Story:
         else:
             self.change(service, choice)
 
-    def rename(self, service, choice):
-        if service.storage == "anonymous" and self._full(self.name) not in self._specs():
-            self._settle()  # Nothing else would tie the new name to the volume.
-        new = f"{'az'[choice % 2]}{next(self.numbers)}"
-        self.services = {new if n == self.name else n: s for n, s in self.services.items()}
-        self._deploy(prunes=choice % 3 == 0 or not service.volume)
-
-    def scale(self, service, choice):
-        service.replicas = (service.replicas + 1 + choice % 2) % 3
+    def touch_files(self, service, choice):
+        key = ("secrets", "configs", "env_file", "volumes")[choice % 4]
+        service.settings[key] = SETTINGS[key][0]
+        self.stack.version += 1
         self._deploy()
 
-    def check_out(self, service, choice):
-        self._settle()
-        self.folder = self.folder.with_name(f"checkout {next(self.numbers)}")
-        for store in {s.store for s in self.services.values() if s.storage == "folder"}:
-            (self.folder / store).mkdir(parents=True)
-            (self.folder / store / (".gitkeep", "sample")[choice % 2]).write_text("sample")
-        self._deploy(keeps_tasks=True)
-
-    def add(self, service, choice):
-        if len(self.services) < 4:
-            self._create(choice)
+    def depend(self, service, choice):
+        others = self.stack.services.values()
+        earlier = [s.number for s in others if s.number < service.number and not s.is_job]
+        service.needs = [*earlier, None][choice % (len(earlier) + 1)]
         self._deploy()
 
-    def drop(self, service, choice):
-        if len(self.services) > 1:
-            del self.services[self.name]
-        self._deploy(prunes=True)
+    def fail(self, service, choice):
+        stack = self.stack
+        stack.settle()
+        if service.replicas and not service.is_job:
+            service.settings["environment.BROKEN"] = "yes"
+            if choice % 2:
+                service.settings["deploy.update_config"] = {"failure_action": "rollback"}
+            stack.write()
+            assert stack.run(*stack.command(timeout=90)).code == 2
+            self.ledger.disturb()
+            self.witness.look()
+            stack.services = copy.deepcopy(stack.before)
+        if choice % 4 < 2:
+            self.roll_back(service, 0)
+        else:
+            self._deploy()
 
-    def share(self, service, choice):
-        if len(self.services) < 4 and service.storage in ("named", "folder"):
-            number = next(self.numbers)
-            self.services[f"s{number}"] = replace(service, number=number, settings={}, replicas=1)
-        self._deploy()
+    # Releases
 
-    def switch_data(self, service, choice):
-        self._settle()
-        is_last = sum(other.store == service.store for other in self.services.values()) == 1
-        must_warn = is_last and bool(self.rows[service.store]) and not self.edit.kill
-        must_warn &= service.storage != "nested"  # The inner volume stays, as with Compose.
-        was_anonymous = service.storage == "anonymous"
-        service.storage, service.store = ("named", "folder")[choice % 2], f"d{next(self.numbers)}"
-        if was_anonymous and service.storage == "named" and self.foreign:
-            self.releases.clear()  # The rows may move to a volume that their files do not name.
-        output = self._deploy()
-        if must_warn and output:
-            assert re.search("stays? behind" + "|Kept the files" * was_anonymous, output)
+    def roll_back(self, service, choice):
+        stack = self.stack
+        known = sorted(stack.history().by_number)
+        goal = [f"--to={known[choice % len(known)]}"] if known and choice % 5 else []
+        if self.edit.kill and goal:
+            stack.kill(self.edit, "rollback", *goal)
+        code, output = stack.run("rollback", *goal)
+        assert not code or stack.may_refuse(output), "the rollback has failed"
+        self.witness.look()
+        if not code and (release := stack.releases.get(stack.history().current.number)):
+            stack.services, stack.version, versions = copy.deepcopy(release)
+            assert stack.versions() == versions
+        for other in self.witness.stacks:  # The names of its images mean the earlier builds again.
+            other.is_settled = False
+
+    def rebuild(self, service, choice):
+        self.stack.settle()
+        image = service.image(self.world)
+        self._publish(image)
+        if service.is_pulled:
+            service.settings["environment.LEVEL"] = self.witness.images[image]
+        if self._deploy().code == 0:
+            versions = {task.version for task in self.stack.tasks_of(self.name)}
+            assert versions <= {self.witness.images[image]}
+
+    def move_tag(self, service, choice):
+        self._adopt()
+        versions = self.stack.versions()
+        if service.is_pulled:
+            self._publish(service.image(self.world))
+        self.ledger.disturb()
+        for task in self.stack.tasks_of(self.name):
+            if task.name not in self.foreign:
+                self.world.crash(task)
+        if self._deploy().code == 0:
+            assert self.stack.versions() == versions
 
     def switch_image(self, service, choice):
         service.is_pulled = not service.is_pulled
         self._deploy()
 
-    def rebuild(self, service, choice):
-        self._settle()
-        image = service.image(self.world)
-        self._publish(image)
-        if service.is_pulled:
-            service.settings["environment.LEVEL"] = self.images[image]
-        if self._deploy():
-            versions = {t.version for t in self.tasks if t.service == self._full(self.name)}
-            assert versions <= {self.images[image]}
-
-    def move_tag(self, service, choice):
-        self._settle()
-        versions = self._versions()
-        if service.is_pulled:
-            self._publish(service.image(self.world))
-        for task in self.tasks:
-            if task.service == self._full(self.name) and task.name not in self.foreign:
-                self.world.crash(task)
-        if self._deploy():
-            assert self._versions() == versions
-
-    def touch_files(self, service, choice):
-        key = ("secrets", "configs", "env_file", "volumes")[choice % 4]
-        service.settings[key] = SETTINGS[key][0]
-        self.version += 1
-        self._deploy()
-
-    def depend(self, service, choice):
-        earlier = [s.number for s in self.services.values() if s.number < service.number]
-        service.needs = [*earlier, None][choice % (len(earlier) + 1)]
-        self._deploy()
-
-    def fail(self, service, choice):
-        self._settle()
-        if service.replicas:
-            service.settings["environment.BROKEN"] = "yes"
-            if choice % 2:
-                service.settings["deploy.update_config"] = {"failure_action": "rollback"}
-            self._write()
-            assert self._run("stack", "--timeout=90")[0] == 2
-            self._look()
-            self.services = copy.deepcopy(self.before)
-        if choice < 6:
-            self.roll_back(service, 0)
-        else:
-            self._deploy()
-
-    def roll_back(self, service, choice):
-        known = sorted(self._history().by_number)
-        goal = [f"--to={known[choice % len(known)]}"] if known and choice else []
-        if self.edit.kill and goal:
-            self._kill("rollback", *goal)
-        code, output = self._run("rollback", *goal)
-        assert not code or self._may_refuse(output)
-        self._look()
-        if not code and (release := self.releases.get(self._history().current.number)):
-            self.services, self.version, versions = copy.deepcopy(release)
-            assert self._versions() == versions
-        self.is_settled = False
+    def check_out(self, service, choice):
+        stack = self.stack
+        stack.settle()
+        stack.folder = self.folder / f"checkout {next(self.numbers)}"
+        for store in {s.store for s in stack.services.values() if s.storage == "folder"}:
+            (stack.folder / store).mkdir(parents=True)
+            (stack.folder / store / (".gitkeep", "sample")[choice % 2]).write_text("sample")
+        tasks = self._task_names()
+        if self._deploy().code == 0:
+            assert self._task_names() <= tasks, "another checkout has restarted a task"
 
     def remove_stack(self, service, choice):
-        self._settle()
+        self.stack.settle()
         if self.edit.kill:
-            self._kill("rm", "--yes")
-        assert self._run("rm", "--yes")[0] == 0
-        self._look()
-        assert not self.tasks
-        self.releases.clear()
+            self.stack.kill(self.edit, "rm", "--yes")
+        self._remove(self.stack)
         self._deploy()
 
-    def _create(self, choice):
+    # Volumes
+
+    def set_options(self, service, choice):
+        """Add, change or remove the ``driver_opts`` of a volume that exists."""
+        self.stack.settle()
+        if service.storage not in ("named", "shared", "bound") or service.by_path:
+            self._deploy()
+            return
+        device = "" if service.device and choice % 2 else self._new_device(service.store)
+        for other in self.stack.services.values():
+            if other.store == service.store:
+                other.device = device
+        began_bound = service.storage == "bound" and service.store not in self.moved
+        must_warn = self.stack.tasks_of(self.name) and (device or began_bound)
+        result = self._deploy()
+        if must_warn and result.code == 0 and not self.edit.kill:
+            assert re.search("warning: .*keeps its options", result.output), "options are ignored"
+
+    def switch_data(self, service, choice):
+        self.stack.settle()
+        storages = ("named", "shared", "bound") + ("folder", "above") * (not service.is_job)
+        storage = storages[choice % len(storages)]
+        if service.storage in ("anonymous", "above") and self.foreign:
+            self.stack.releases.clear()  # Rows may move to a volume that their files do not name.
+        service.storage, service.store = storage, f"d{next(self.numbers)}"
+        service.reads = service.by_path = False
+        service.device = self._new_device(service.store) if storage == "bound" else ""
+        self._deploy()
+
+    def rename(self, service, choice):
+        if service.storage == "anonymous" and not self._is_deployed():
+            self.stack.settle()  # Nothing else would tie the new name to the volume.
+        is_recognized = self._is_recognized(service)
+        self._rename(choice)
+        self._deploy(prunes=choice % 3 == 0 or not is_recognized)
+
+    def _is_recognized(self, service):
+        """Return whether a service under a new name replaces the old one without --prune."""
+        if not service.data or service.reads or service.is_job:
+            return False
+        is_server = self.stack.tasks_of(self.name) and not service.closes_files
+        has_open_data = is_server and service.storage != "beside"
+        return has_open_data or self.stack.files == {(MAIN_FILE,)}
+
+    def add(self, service, choice):
+        has_room = len(self.stack.services) < _MOST_SERVICES
+        services = [self._create(self.stack, self.edit.kind)] if has_room else []
+        result = self._deploy()
+        if not self.edit.kill:
+            self._check_start(services, result)
+
+    def drop(self, service, choice):
+        if len(self.stack.services) > 1:
+            del self.stack.services[self.name]
+        self._deploy(prunes=True)
+
+    # Shared data
+
+    def share(self, service, choice):
+        if len(self.stack.services) < _MOST_SERVICES and service.storage in (*VOLUMES, "folder"):
+            self._join(self.stack, self._companion(service, choice))
+        self._deploy()
+
+    def add_file(self, service, choice):
+        """Deploy a second program on the same data from a file of its own, without --prune."""
+        stack = self.stack
+        self._adopt()
+        if len(stack.services) >= _MOST_SERVICES or service.storage not in VOLUMES:
+            self._deploy()
+            return
+        companion = self._companion(service, choice)
+        companion.file = f"extra{companion.number}.yaml"
+        is_opposed = self._is_opposed(companion, stack.services.values())
+        servers = (s for s in stack.services.values() if s.store == service.store)
+        if choice % 7 < 4 or not all(s.closes_files for s in servers):
+            companion.settings["command"] = f"sh /writer worker{companion.number}"
+        self._join(stack, companion)
+        tasks = self._task_names()
+        result = stack.deploy(files=[companion.file])
+        assert result.code or not is_opposed, "a second server has started"
+        assert tasks <= self._task_names(), "another file has ended a task"
+        stack.is_settled &= bool(result.code)  # All files together may place the services anew.
+
+    def add_stack(self, service, choice):
+        """Deploy another stack, on the same data if its name allows that."""
+        self._adopt()
+        if len(self.witness.stacks) > 2:
+            self._deploy()
+            return
+        others, tasks = list(self.stack.services.values()), self._task_names()
+        stack = self._new_stack(f"{self.world.stack}-{next(self.numbers)}")
+        if service.storage in _OF_SEVERAL_STACKS:
+            companion = self._join(stack, self._companion(service, choice))
+        else:
+            companion = self._create(stack, Kind("shared", closes_files=choice % 2 == 0))
+        result = stack.deploy()
+        singles = [other for other in others if other.is_single]
+        assert result.code or not self._is_opposed(companion, singles), (
+            "a second server has started"
+        )
+        assert tasks <= self._task_names(), "another stack has ended a task"
+        if result.code:
+            self.witness.stacks.remove(stack)
+
+    def _companion(self, service, choice):
+        """Return a new service on the data of another: a writer, a reader, a job or an agent."""
         number = next(self.numbers)
-        service = Service(number, STORAGES[choice % len(STORAGES)], f"d{number}", choice > 5)
-        self.services[f"s{number}"] = service
+        twin = replace(service, number=number, settings={}, needs=None, reads=False)
+        twin = replace(twin, mode="replicated", replicas=1, node=0)
+        if service.storage == "folder":
+            return twin
+        is_placed = (service.number, service.store) not in self.ledger.homeless
+        is_plain = service.storage != "bound" and not service.device
+        has_folder = is_placed and is_plain and service.is_single and self.stack.is_settled
+        is_everywhere = service.storage == "path" or not service.by_path
+        options = [
+            {},
+            {"closes_files": True},
+            {"by_path": True} if has_folder and not service.reads else {},
+            {"reads": True},
+            {"mode": "replicated-job"},
+            {"mode": ("global", "global-job")[choice // 6 % 2], "reads": choice // 6 % 4 == 2},
+        ][choice % 6]
+        if not is_everywhere:
+            twin.by_path = False
+        return replace(twin, **options)
+
+    def _is_opposed(self, companion, services):
+        """Return whether one of the services holds files open where a new one would write."""
+        numbers = {s.number for s in services if s.store == companion.store and not s.closes_files}
+        tasks = (t for t in self.witness.tasks if int(t.environment["NUMBER"]) in numbers)
+        is_writer = companion.is_single and not companion.reads
+        return is_writer and any(task.written for task in tasks)
+
+    # Nodes
+
+    def scale(self, service, choice):
+        if service.mode != "replicated":
+            self.constrain(service, choice)
+            return
+        if service.by_path:
+            self.stack.settle()  # Without a home, replicas would lack the folder.
+        service.replicas = (service.replicas + 1 + choice % 2) % 3
+        self._deploy()
+
+    def constrain(self, service, choice):
+        self._give_home()
+        service.node = self._on_cluster((1, 2, 3, 1, 2, 3, -1, -2, -3, 0)[choice % 10])
+        self._deploy()
+
+    def move(self, service, choice):
+        self._adopt()
+        stack, used = self.stack, {task.node for task in self.stack.tasks_of(self.name)}
+        nodes = [node for node in self.world.hosts if node not in used] or list(used)
+        node = nodes[choice % len(nodes)]
+        command = ("cluster", "home", stack.full(self.name), "--move", f"--node={node}", "--yes")
+        specs = self.witness.specs()
+        with self.world.alone():
+            dry_run = self.witness.run(stack.folder, *command, "--check")
+            if self.edit.kill and not dry_run.code:
+                self.witness.run(stack.folder, *command, kill=self.edit.kill)
+                self.witness.look()
+            code, output = self.witness.run(stack.folder, *command)
+        assert code == dry_run.code, "the dry run disagrees"
+        self.witness.look()
+        if code:
+            assert self._may_stay(service, output), "the move has failed"
+            assert self.witness.specs() == specs, "a refusal has changed a service"
+            self.witness.counts["refused"] += 1
+            return
+        self.ledger.copies[service.store].add(node)
+        self.moved.add(service.store)
+        self.witness.counts["moved"] += 1
+        self._allow(service.store, node)
+        assert {task.node for task in stack.tasks_of(self.name)} <= {node}, "it has not moved"
+
+    def _allow(self, store, node):
+        """Deploy without the constraints that keep services from the new node of their data."""
+        for stack in self.witness.stacks:
+            for service in (s for s in stack.services.values() if s.store == store):
+                has_placement = service.settings.pop("deploy.placement", None)
+                if has_placement or node not in service.nodes(self.world):
+                    service.node, stack.is_settled = 0, False
+            stack.before = copy.deepcopy(stack.services)
+            if any(service.store == store for service in stack.services.values()):
+                stack.settle()
+
+    def _may_stay(self, service, output):
+        """Return whether a move is refused for a reason that the story knows too."""
+        if "there is no service" in output:
+            is_homeless = (service.number, service.store) in self.ledger.homeless
+            return is_homeless or service.reads or service.is_job or not service.data
+        has_homeless_user = any(store == service.store for _, store in self.ledger.homeless)
+        return has_homeless_user and bool(_HELD_BY_OTHERS.search(output))
+
+    def outage(self, service, choice):
+        """Deploy while a node is down, if possible the service's, and again when it is back."""
+        for other in self.witness.stacks:
+            other.before = copy.deepcopy(other.services)
+            self._adopt(other)
+        workers = [node for node in self.world.hosts if node > 1]  # The first has the registry.
+        if not workers or self.foreign & self._task_names():
+            self._deploy()  # A task from docker_stack may still have an anonymous volume.
+            return
+        used = [node for node in workers if node in self.ledger.copies[service.store]]
+        node = (used or workers)[choice // 5 % len(used or workers)]
+        target, newcomer = self._edit_for_outage(service, choice % 5)
+        target.write()
+        with self.world.without(node):
+            self.ledger.disturb()
+            self._deploy_without(node, target, newcomer)
+        if not target.services:
+            self.witness.stacks.remove(target)
+        for other in self.witness.stacks:
+            other.is_settled = False
+            self.ledger.disturb()
+            other.before = copy.deepcopy(other.services)
+            other.deploy()
+
+    def _edit_for_outage(self, service, choice):
+        """Edit some files, and return their stack with the name of a new single replica, or ""."""
+        stack, has_room = self.stack, len(self.witness.stacks) < 3
+        can_share = service.storage in _OF_SEVERAL_STACKS
+        if choice == 0 and has_room:
+            stack = self._new_stack(f"{self.world.stack}-{next(self.numbers)}")
+            self._create(stack, Kind())
+            return stack, ""
+        if choice == 1 and has_room and can_share:
+            stack = self._new_stack(f"{self.world.stack}-{next(self.numbers)}")
+            return stack, f"s{self._join(stack, self._companion(service, 1)).number}"
+        if choice in (1, 2) and service.storage in (*VOLUMES, "folder"):
+            self._remove(stack)
+            service.mode, service.replicas, service.node = "replicated", 1, 0
+            service.settings, service.reads = {}, False
+            return stack, self._rename(0)
+        if choice == 3:
+            name = self._rename(0)
+            return stack, name if service.is_single and not service.reads else ""
+        service.settings["environment.LEVEL"] = f"outage {next(self.numbers)}"
+        return stack, ""
+
+    def _deploy_without(self, node, stack, newcomer):
+        services, specs = list(stack.services.values()), stack.specs()
+        needs_node = any(node in self.ledger.copies[s.store] or s.node == node for s in services)
+        result = stack.run(*stack.command(timeout=20 if needs_node else 180), "--prune")
+        assert not result.code or needs_node or stack.may_refuse(result.output), "it needs no node"
+        self.witness.look()
+        if newcomer and (service := stack.services[newcomer]).storage in (*VOLUMES, "folder"):
+            had_rows = node in self.ledger.copies[service.store]
+            for task in stack.tasks_of(newcomer) if had_rows else ():
+                assert self.ledger.durable.intersection(task.rows), "it has started empty"
+        if result.code and stack.specs() == specs:
+            stack.services = copy.deepcopy(stack.before)
+        else:
+            assert "nothing was changed" not in result.output, "a refusal has changed a service"
+        self.witness.counts["waited"] += bool(result.code)
+
+    # Helpers
+
+    def _deploy(self, **options):
+        return self.stack.deploy(self.edit, **options)
+
+    def _adopt(self, stack=None):
+        """Settle a stack, and give it homes if docker_stack has deployed it."""
+        stack = stack or self.stack
+        stack.is_settled &= stack.files != {None}
+        stack.settle()
+
+    def _give_home(self):
+        """Deploy a service that has no home yet, whose constraints may keep it from its data."""
+        stack = self.stack
+        if any(task.name in self.foreign for task in stack.tasks_of(self.name)):
+            # Only an update gives an anonymous volume a name.
+            stack.services[self.name].settings["environment.LEVEL"] = "adopted"
+            stack.is_settled = False
+        elif self._is_deployed():
+            return
+        stack.settle()
+        stack.before = copy.deepcopy(stack.services)
+
+    def _is_deployed(self):
+        return self.stack.full(self.name) in self.stack.specs()
+
+    def _task_names(self):
+        specs = self.witness.specs()
+        return {task.name for task in self.witness.tasks if task.service in specs}
+
+    def _new_stack(self, name):
+        self.witness.stacks.append(Stack(self.witness, name, self.folder / name))
+        return self.witness.stacks[-1]
+
+    def _remove(self, stack):
+        assert stack.run("rm", "--yes").code == 0
+        self.witness.look()
+        assert not any(task.service.startswith(stack.full("")) for task in self.witness.tasks)
+        stack.releases.clear()
+        stack.is_settled = False
+
+    def _rename(self, choice):
+        new, services = f"{'az'[choice % 2]}{next(self.numbers)}", self.stack.services
+        self.stack.services = {new if n == self.name else n: s for n, s in services.items()}
+        return new
+
+    def _create(self, stack, kind):
+        """Add a service with new data to a stack, and prepare what has to be on the nodes."""
+        number = next(self.numbers)
+        service = Service(number, f"d{number}", **asdict(kind), by_path=kind.storage == "path")
+        service.node = self._on_cluster(service.node)
+        name, nodes = service.volume_name(self.world, stack.name), service.nodes(self.world)
+        if kind.storage == "bound":
+            service.device = self._new_device(service.store)
+        for node in self.world.hosts if kind.storage == "path" else ():
+            self.world.create_volume(node, name)
+        if kind.storage in ("external", "path"):
+            node, row = nodes[number % len(nodes)], f"ack-{name}"
+            self.world.create_volume(node, name, row)
+            self.ledger.add(service.store, node, row)
+        return self._join(stack, service)
+
+    def _join(self, stack, service):
+        stack.services[f"s{service.number}"] = service
+        return service
+
+    def _check_start(self, services, result):
+        for service in services if result.code == 0 else ():
+            if service.storage == "missing":
+                name = service.volume_name(self.world, self.stack.name)
+                assert re.search(rf"warning: .*{name}\b", result.output), "no node has the volume"
+
+    def _on_cluster(self, node):
+        """Return a constraint's node, or 0 if the cluster is too small for that constraint."""
+        return node if len(self.world.hosts) >= max(abs(node), 2) else 0
+
+    def _new_device(self, store):
+        device = f"/srv/{self.world.stack}-{store}/{next(self.numbers)}"
+        self.world.create_folder(device)
+        return device
 
     def _publish(self, image):
-        self.images[image] = f"v{next(self.numbers)}"
-        self.world.publish(image, self.images[image])
-
-    def _write(self):
-        for image in {s.image(self.world) for s in self.services.values()} - self.images.keys():
-            self._publish(image)
-        project.write(self.folder, self.world, self.services, self.version)
-        # Replicas that are several from the start have a volume on each node.
-        self.spread |= {
-            s.store for s in self.services.values() if s.replicas > 1 and not self.rows[s.store]
-        }
-        self.sharing |= {
-            (self._full(first), self._full(second))
-            for (first, a), (second, b) in itertools.product(self.services.items(), repeat=2)
-            if a.store == b.store and (first != second or a.replicas > 1)
-        }
-
-    def _settle(self):
-        """Finish what an earlier edit has left, for an edit whose own effect is to be seen."""
-        if not self.is_settled:
-            edit, self.edit = self.edit, Edit("settle")
-            assert self._deploy()
-            self.edit = edit
-
-    def _deploy(self, *, prunes=False, keeps_tasks=False):
-        """Deploy the files, and return the output, or "" if the deployment has not ended well."""
-        for service in self.services.values():
-            if service.replicas > 1 and service.settings.get("ports") == ["$PORT:80"]:
-                del service.settings["ports"]  # One node has room for only one of them.
-        self._write()
-        command = ("stack", "--timeout=180", *["--prune"] * (prunes or not self.is_settled))
-        specs, tasks = self._specs(), {task.name for task in self.tasks}
-        code, output = self._run(*command, "--check")
-        assert self._specs() == specs
-        if code:
-            assert self._may_refuse(output)
-            assert (self._run(*command)[0], self._specs()) == (code, specs)
-            self.counts["refused"] += 1
-            self.services = self.before
-            return ""
-        if self.edit.kill:
-            self._kill(*command)
-            if self.edit.goes_on:
-                return ""
-        code, output = self._run(*command)
-        assert code == 0
-        specs, self.is_settled = self._specs(), True
-        assert (self._run(*command, "--exit-on-change")[0], self._specs()) == (0, specs)
-        self._look()
-        wanted = Counter({self._full(name): s.replicas for name, s in self.services.items()})
-        assert Counter(t.service for t in self.tasks if t.service in specs) == wanted
-        assert not keeps_tasks or {task.name for task in self.tasks} <= tasks
-        release = copy.deepcopy((self.services, self.version, self._versions()))
-        self.releases[self._history().current.number] = release
-        return output
-
-    def _may_refuse(self, output):
-        return _REFUSALS.search(output) or (self.spread and "several nodes have data" in output)
-
-    def _kill(self, *command):
-        self.counts["killed"] += self._run(*command, kill=self.edit.kill)[0] is None
-        self.is_settled = False
-        self._look()
-
-    def _look(self):
-        specs, sight = self._specs(), self.world.look()
-        self.tasks = sight.tasks
-        assert not set().union(*self.rows.values()) - sight.stored, "rows are gone"
-        for pair in sight.overlaps:
-            assert tuple(name.partition(".")[0] for name in pair) in self.sharing, pair
-        writers = [task for task in sight.tasks if task.written]
-        for task in writers:
-            assert self.rows[task.environment["STORE"]] <= set(task.rows), f"{task.name} lacks rows"
-        for task in (task for task in writers if task.service in specs):
-            if (store := task.environment["STORE"]) not in self.spread:
-                self.rows[store].add(task.written)
-                self.counts["rows"] += 1
-
-    def _run(self, verb, *options, kill=0):
-        arguments = ["deploy", verb, self.world.stack, *options]
-        code, output = self.world.run(self.folder, arguments, kill)
-        self.log.append(f"$ {' '.join(arguments)}\n{output}=> {code}")
-        return code, output
-
-    def _specs(self):
-        """Return the stack's services. Every manager has to answer."""
-        *_, rows = (engine.get("/services") for engine in self.world.managers)
-        specs = (row["Spec"] for row in rows)
-        return {spec["Name"]: spec for spec in specs if spec["Name"].startswith(self._full(""))}
-
-    def _history(self):
-        return History(self.world.managers[0], self.world.stack)
-
-    def _versions(self):
-        specs = self._specs()
-        return {(task.service, task.version) for task in self.tasks if task.service in specs}
-
-    def _full(self, name):
-        return f"{self.world.stack}_{name}"
+        self.witness.publish(image)
+        for other in self.witness.stacks:
+            other.is_settled &= other is self.stack  # Its next deployment may get the new build.

@@ -48,6 +48,7 @@ class Lab:
         consul_answers: what Consul's agents answer, by path.
         outdated: the names of the nodes whose Docker needs a restart after `up`.
         is_busy: whether containers write whenever the agent has run tar.
+        before_finish: called with the container of a job, as its work.
     """
 
     def __init__(self, folder, tools, monkeypatch):
@@ -65,6 +66,7 @@ class Lab:
         self.is_busy, self.outdated, self.consul = False, [], b"snapshot of the first state"
         self.overlaps, self.registry, self.logins = [], defaultdict(list), {}
         self.consul_answers = {"/v1/operator/raft/configuration": {"Servers": []}}
+        self.before_finish = lambda container: None
         self._hooks, self.lock = {}, threading.RLock()
 
     def __getitem__(self, number):

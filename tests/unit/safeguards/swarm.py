@@ -207,6 +207,7 @@ class Swarm:
             }
             container = members[task["NodeID"]].start_task(spec, task)
             if "job" in image or (is_job(spec) and "BROKEN" not in container.environment):
+                container.machine.lab.before_finish(container)
                 container.stop()
                 task["Status"]["State"], task["DesiredState"] = "complete", "shutdown"
             elif "BROKEN" in container.environment:

@@ -8,8 +8,8 @@ import shlex
 
 import pytest
 
-from tests.edits.on_nodes import generated, tell_all
-from tests.edits.story import Edit
+from tests.edits.on_nodes import plots, tell_all
+from tests.edits.plots import Edit, Kind
 from tests.integration.cluster.existing.servers import created_cluster
 from tests.waiting import eventually
 
@@ -20,9 +20,10 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(900 + 6
 
 def test_edits_on_one_node_lose_no_row_and_add_no_writer(tmp_path):
     # A database from docker_stack, whose image has a volume below the mounted one.
-    taken_over = ([2], True), [Edit("fail", choice=1), Edit("rename", kill=2), Edit("roll_back")]
+    edits = [Edit("fail", choice=1), Edit("rename", kill=2), Edit("roll_back")]
+    taken_over = ([Kind("below")], True), edits
     with created_cluster(tmp_path, "--nodes", "1", "--no-consul") as lab:
-        counts = tell_all(lab, [*generated(2, 10, SEED), taken_over], tmp_path)
+        counts = tell_all(lab, [*plots(20, SEED), taken_over], tmp_path)
     assert (counts["edits"], counts["rows"] > 0) == (23, True)
 
 
@@ -38,6 +39,6 @@ def test_edits_on_three_nodes_lose_no_row_and_add_no_writer(tmp_path, store):
             lab.on(node, "sudo systemctl restart docker")
         eventually(lambda: lab.on(1, "sudo docker node ls", check=False).count("Ready") == 3)
         assert ("containerd.snapshotter" in lab.on(3, "sudo docker info")) == is_containerd
-        counts = tell_all(lab, generated(EDITS // 10, 10, 2 * SEED + is_containerd), tmp_path)
+        counts = tell_all(lab, plots(EDITS, 2 * SEED + is_containerd), tmp_path)
         print(counts)
         assert (counts["edits"], counts["rows"] > 0) == (EDITS, True)

@@ -1,0 +1,180 @@
+"""Tell stories on simulated machines.
+
+EDITS sets the number of edits in each long test, and EDITS_SEED selects other ones.
+"""
+
+import io
+import os
+import secrets
+import shutil
+from collections import Counter
+from concurrent.futures import Future
+from contextlib import (
+    chdir,
+    contextmanager,
+    nullcontext,
+    redirect_stderr,
+    redirect_stdout,
+    suppress,
+)
+from unittest.mock import patch
+
+from provision.agent.engine_api import Engine
+from provision.cli.app import run
+from provision.threads import ThreadPool
+from tests.edits.plots import ACTIONS, THEMES, generated
+from tests.edits.project import volume_of
+from tests.edits.story import Story
+from tests.edits.world import FOLDERS, Sight, Task
+
+EDITS, SEED = int(os.environ.get("EDITS", "500")), int(os.environ.get("EDITS_SEED", "1"))
+LENGTH = 10
+"""The number of edits in a story."""
+
+_READING = (" GET ", "'examine'", "'existing'", "open_files")
+
+
+class Killed(BaseException):
+    pass
+
+
+class Simulation:
+    stack, port, registry, no_registry = "shop", 8000, "public-", "own-"
+
+    def __init__(self, lab):
+        lab.reset()
+        lab.form()
+        lab.before_finish = self._note_run
+        self.lab, self.managers = lab, [Engine(lab[1].name, api_version="1.45")]
+        self.hosts = {machine.index: machine.name for machine in lab.machines.values()}
+        self._runs = []
+
+    def run(self, folder, arguments, kill=0):
+        code, first = None, len(self.lab.events)
+
+        def die():
+            events = self.lab.events[first:]
+            if sum(not any(word in event for word in _READING) for event in events) > kill + 1:
+                raise Killed
+
+        self.lab._hooks = {"POST|DELETE|probe|sync|pack": die} if kill else {}
+        with (
+            chdir(folder),
+            patch.object(ThreadPool, "submit", _call_at_once),
+            redirect_stdout(io.StringIO()) as output,
+            redirect_stderr(output),
+            suppress(Killed),
+        ):
+            code = run(arguments)
+        self.lab._hooks = {}
+        for row in list(self.lab.swarm.rows["configs"].values()):  # Its process has ended.
+            if row["Spec"]["Name"].startswith("provision-lock"):
+                del self.lab.swarm.rows["configs"][row["ID"]]
+        return code, output.getvalue()
+
+    def look(self):
+        runs, self._runs = self._runs, []
+        tasks = [*runs, *map(_visit, self.lab.running())]
+        stored = _names_below(self.lab.folder / "machines")
+        return Sight(tasks, set(stored), set(self.lab.overlaps))
+
+    def _note_run(self, container):
+        self._runs.append(_visit(container))
+
+    def publish(self, image, version):
+        content = f"{version} {volume_of(image)}".strip()
+        if image.startswith(self.registry):
+            self.lab.registry[image].append(content)
+        else:
+            self.lab.push(image, content)
+
+    def create_volume(self, node, name, row=""):
+        self.lab[node].create_volume(name)
+        if row:
+            self.lab[node].put(name, row)
+
+    def create_folder(self, path):
+        for machine in self.lab.machines.values():
+            machine.path(path).mkdir(parents=True)
+
+    def crash(self, task):
+        next(c for c in self.lab.running() if c.name == task.name).is_running = False
+        self.lab.sleep(0)
+
+    def alone(self):
+        return nullcontext()
+
+    @contextmanager
+    def without(self, node):
+        self.lab[node].power(on=False)
+        yield
+        self.lab[node].power(on=True)
+
+
+def _call_at_once(pool, function, *arguments, **options):
+    """Do without a thread. That is cheaper, and a kill then always hits the same moment."""
+    future = Future()
+    try:
+        future.set_result(function(*arguments, **options))
+    except Exception as error:  # noqa: BLE001 (The future raises it.)
+        future.set_exception(error)
+    return future
+
+
+def _names_below(folder):
+    return [name for *_, names in os.walk(folder) for name in names]
+
+
+def _visit(container):
+    """Let a container read its rows, and write one."""
+    environment, rows, row = container.environment, [], ""
+    targets = [m["Target"] for m in container.mounts if m["Target"].startswith(FOLDERS)]
+    visible = [name for target in targets for name in _names_below(container.folder(target))]
+    if target := environment["DATA"]:
+        folder = container.folder(target)
+        rows = [path.name for path in folder.glob("*")]
+        if "READS" not in environment:
+            row = f"ack-{secrets.token_hex(6)}"
+            (folder / row).touch()
+    version = container.build.split()[0]
+    return Task(container.name, container.machine.index, environment, version, rows, visible, row)
+
+
+def tell(lab, beginning, edits):
+    """Tell one story, and return its counts."""
+    shutil.rmtree(lab.folder / "story", ignore_errors=True)
+    return Story(Simulation(lab), lab.folder / "story").tell(beginning, edits)
+
+
+def tell_generated(lab, count, theme=""):
+    """Tell stories with a number of edits, of which a theme gets more than half."""
+    favored = THEMES.get(theme, ()) * 5
+    counts = Counter()
+    for beginning, edits in generated(count // LENGTH, LENGTH, f"{theme}{SEED}", ACTIONS + favored):
+        try:
+            counts += tell(lab, beginning, edits)
+        except AssertionError as error:
+            tell(lab, beginning, shortened(lab, beginning, edits, error))
+            raise
+    print(counts)
+    assert counts["rows"] > counts["edits"] > 5 * (counts["refused"] + counts["stuck"])
+    return counts
+
+
+def shortened(lab, beginning, edits, failure):
+    """Return the edits without those that a failure does not need."""
+    for index in reversed(range(len(edits))):
+        fewer = edits[:index] + edits[index + 1 :]
+        try:
+            tell(lab, beginning, fewer)
+        except AssertionError as error:
+            if _origin(error) == _origin(failure):
+                edits = fewer
+    return edits
+
+
+def _origin(error):
+    traceback = error.__traceback__
+    while traceback.tb_next:
+        traceback = traceback.tb_next
+    return traceback.tb_frame.f_code, traceback.tb_lineno

@@ -1,0 +1,218 @@
+"""Run the commands of a story, and check what each of them promises, whatever was edited."""
+
+import copy
+import itertools
+import re
+from collections import Counter
+from typing import NamedTuple
+
+from provision.stacks.releases import History
+from tests.edits import project
+from tests.edits.ledger import Ledger
+from tests.edits.plots import Edit
+
+CALM = Edit("settle")
+"""An edit whose commands are not killed."""
+
+_THOROUGH = 3
+"""Every third deployment has a dry run before it and a repetition after it, which cost as much."""
+
+_REFUSALS = re.compile(
+    "cannot change the mode|constraints of service .* exclude|does not allow|has no release"
+    "|unclear whether"
+)
+
+
+class Result(NamedTuple):
+    """How a command has ended. The code of a killed one is None."""
+
+    code: int | None
+    output: str
+
+
+class Stuck(Exception):
+    """A stack's files are rightly refused, so an edit that needs them deployed is left out."""
+
+
+class Witness:
+    """What the stacks of a story have in common.
+
+    Attributes:
+        tasks: those that ran at the last look.
+        images: the present version of each image.
+        counts: the numbers of actions and of their outcomes.
+    """
+
+    def __init__(self, world):
+        self.world, self.ledger, self.numbers = world, Ledger(), itertools.count(1)
+        self.stacks, self.tasks, self.images = [], [], {}
+        self.log, self.counts = [], Counter()
+
+    def run(self, folder, *arguments, kill=0):
+        result = Result(*self.world.run(folder, list(arguments), kill))
+        self.log.append(f"$ {' '.join(arguments)}\n{result.output}=> {result.code}")
+        if "--check" not in arguments:
+            self.ledger.hear(result.output)
+        if result.code is None:
+            self.counts["killed"] += 1
+            self.ledger.disturb()
+        return result
+
+    def look(self):
+        specs, sight = self.specs(), self.world.look()
+        self.log.append(f"tasks: {', '.join(f'{t.service} on {t.node}' for t in sight.tasks)}")
+        self.tasks = [task for task in sight.tasks if not task.is_job]
+        self.ledger.check(sight, specs)
+        self.counts["rows"] += sum(bool(task.written) for task in sight.tasks)
+
+    def specs(self, prefix=""):
+        """Return the services of the story, or those with a prefix. Every manager has to answer."""
+        *_, rows = (engine.get("/services") for engine in self.world.managers)
+        specs = (row["Spec"] for row in rows)
+        return {s["Name"]: s for s in specs if s["Name"].startswith(prefix or self.world.stack)}
+
+    def publish(self, image):
+        self.images[image] = f"v{next(self.numbers)}"
+        self.world.publish(image, self.images[image])
+
+
+class Stack:
+    """A stack with its files.
+
+    Attributes:
+        before: the services before the present edit, to which a refusal returns.
+        is_settled: the services are deployed as the files have them.
+        files: each list of files with which it was deployed. None stands for docker_stack.
+    """
+
+    def __init__(self, witness, name, folder):
+        self.witness, self.world, self.ledger = witness, witness.world, witness.ledger
+        self.name, self.folder = name, folder
+        self.services, self.before, self.version, self.releases = {}, {}, 0, {}
+        self.is_settled, self.files = True, set()
+        self._turns = itertools.count()
+
+    def full(self, name):
+        return f"{self.name}_{name}"
+
+    def specs(self):
+        return self.witness.specs(self.full(""))
+
+    def tasks_of(self, name):
+        return [task for task in self.witness.tasks if task.service == self.full(name)]
+
+    def versions(self):
+        specs = self.specs()
+        return {(t.service, t.version) for t in self.witness.tasks if t.service in specs}
+
+    def history(self):
+        return History(self.world.managers[0], self.name)
+
+    def run(self, verb, *options, kill=0):
+        return self.witness.run(self.folder, "deploy", verb, self.name, *options, kill=kill)
+
+    def kill(self, edit, *command):
+        self.run(*command, kill=edit.kill)
+        self.is_settled = False
+        self.witness.look()
+
+    def write(self):
+        for service in self.services.values():
+            if service.replicas > 1 and service.settings.get("ports") == ["$PORT:80"]:
+                del service.settings["ports"]  # One node has room for only one of them.
+            if (image := service.image(self.world)) not in self.witness.images:
+                self.witness.publish(image)
+            self.ledger.expect(service)
+        project.write(self.folder, self.world, self.name, self.services, self.version)
+        self._note_writers()
+
+    def _note_writers(self):
+        """Allow services on one store to write at once, but not a service and its former name."""
+        own = [(self.full(name), service) for name, service in self.services.items()]
+        stores = {name: service.store for name, service in own}
+        for stack in self.witness.stacks:
+            stores |= {stack.full(name): service.store for name, service in stack.services.items()}
+        for task in self.witness.tasks:
+            if not task.service.startswith(self.full("")):
+                stores[task.service] = task.environment["STORE"]
+        for (name, service), other in itertools.product(own, stores):
+            is_many = (
+                service.replicas > 1 or (service.number, service.store) in self.ledger.homeless
+            )
+            if service.store == stores[other] and (name != other or is_many):
+                self.ledger.writers |= {(name, other), (other, name)}
+
+    def command(self, files=None, timeout=180):
+        """Return the arguments that deploy some of the files, or all."""
+        files = files or project.file_names(self.services)
+        self.files.add(tuple(files))
+        options = [f"--compose-file={file}" for file in files] + ["--env-file=.env"]
+        return "stack", f"--timeout={timeout}", *options * (files != [project.MAIN_FILE])
+
+    def settle(self):
+        """Finish what an earlier edit has left, for an edit whose own effect is to be seen."""
+        if not self.is_settled and self.deploy().code:
+            raise Stuck
+
+    def deploy(self, edit=CALM, *, prunes=False, files=None):
+        """Deploy the files. A refusal takes the edit back."""
+        self.write()
+        command = (*self.command(files), *["--prune"] * (prunes or not self.is_settled))
+        specs, is_thorough = self.specs(), next(self._turns) % _THOROUGH == 0
+        dry_run = self._dry_run(command, specs) if is_thorough or edit.kill else None
+        if edit.kill and not dry_run.code:
+            self.kill(edit, *command)
+            if edit.goes_on:
+                return Result(None, "")
+        result = self.run(*command)
+        assert not dry_run or dry_run.code == result.code, "the dry run disagrees"
+        if result.code:
+            assert self.may_refuse(result.output), "the deployment has failed"
+            assert self.specs() == specs, "a refusal has changed a service"
+            assert (dry_run or self._dry_run(command, specs)).code == result.code
+            self.witness.counts["refused"] += 1
+            self.services = copy.deepcopy(self.before)
+            return result
+        self._check_success()
+        if is_thorough:
+            specs = self.specs()
+            assert self.run(*command, "--exit-on-change").code == 0, "a repetition changes more"
+            assert self.specs() == specs
+        return result
+
+    def _dry_run(self, command, specs):
+        result = self.run(*command, "--check")
+        assert self.specs() == specs, "a dry run has changed a service"
+        return result
+
+    def _check_success(self):
+        self.is_settled = True
+        self.witness.look()
+        self.ledger.calm()
+        specs = self.specs()
+        assert specs.keys() == set(map(self.full, self.services)), "other services than the files'"
+        for name, service in self.services.items():
+            nodes = [task.node for task in self.tasks_of(name)]
+            assert set(nodes) <= set(service.nodes(self.world)), "a constraint is ignored"
+            if service.mode == "global" and "deploy.placement" not in service.settings:
+                assert sorted(nodes) == service.nodes(self.world), "a node has no task, or two"
+            elif service.mode == "replicated":
+                assert len(nodes) == service.replicas, "a service has other tasks than replicas"
+        release = copy.deepcopy((self.services, self.version, self.versions()))
+        self.releases[self.history().current.number] = release
+
+    def may_refuse(self, output):
+        """Return whether a refusal is about the files, or about harm that the story sees too."""
+        if "has files open" in output:
+            return self._has_other_server(output)
+        if "several nodes have data" in output:
+            return any(len(nodes) > 1 for nodes in self.ledger.copies.values())
+        return bool(_REFUSALS.search(output))
+
+    def _has_other_server(self, output):
+        return any(
+            task.written
+            and "CLOSES_FILES" not in task.environment
+            and re.search(rf"service {task.service}\b", output)
+            for task in self.witness.tasks
+        )
