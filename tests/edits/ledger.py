@@ -21,9 +21,15 @@ _UNNAMED = ("anonymous", "below", "above", "beside")
 
 @dataclass
 class Claim:
-    """A service's right to see a row. ``place`` matches a text that says where the row is."""
+    """A service's right to see a row.
+
+    Parameters:
+        place: matches a text that says where the row is.
+        read_from: the store of a reader, which leaves nothing behind if its file names another.
+    """
 
     place: str
+    read_from: str = ""
     is_excused: bool = False
 
 
@@ -102,10 +108,12 @@ class Ledger:
         for number, claims in self._claims.items():
             own = [task for task in tasks if _pair(task.environment)[0] == number]
             visible = {row for task in own for row in task.visible}
+            stores = {task.environment["STORE"] for task in own}
             for row, claim in list(claims.items()):
                 is_removed = number not in deployed and row not in self.durable
                 is_named = re.search(claim.place, warnings)
-                if self._is_disturbed or is_removed or is_named:
+                is_redirected = claim.read_from and stores - {claim.read_from}
+                if self._is_disturbed or is_removed or is_named or is_redirected:
                     claim.is_excused = True
                 if row in visible:
                     claim.is_excused = False
@@ -119,8 +127,9 @@ class Ledger:
         if not task.environment["DATA"]:
             return
         self.copies[store].add(task.node)
+        read_from = store if "READS" in task.environment else ""
         for row in filter(None, [*self._written.intersection(task.rows), task.written]):
-            self._claims[number][row] = Claim(_place(task.environment))
+            self._claims[number][row] = Claim(_place(task.environment), read_from)
         if not task.written:
             return
         self._written.add(task.written)
