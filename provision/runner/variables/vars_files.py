@@ -95,6 +95,7 @@ class VarsFiles:
             return known.variables if known else load_variables(path, self._templar.vault)
         if known is not None and known.content == content:
             return known.variables
+        variables: Mapping[str, Any]
         try:
             variables = load_variables(path, self._templar.vault)
         except DataError as error:  # Another host's task may be writing it.

@@ -313,6 +313,8 @@ DESTROYING = (
     *("recover swarm", "recover consul", "recover manager", "cluster restore", "cluster reclaim"),
     *("cluster home", "cluster backup --keep"),
 )
+ONLY_WARNED = ("deploy prune", "deploy stack shop --prune")
+"""Applications run these from their own repositories."""
 
 TROUBLES = {
     "no swarm": leave_the_swarm,
@@ -418,6 +420,9 @@ def assert_refused_to_another_project(lab, line):
         patch.chdir(other)
         Path("provision.yaml").write_text("name: lab\n")
         patch.delenv("PROVISION_CLUSTER")
+        if line.startswith(ONLY_WARNED):
+            assert "belongs to the project" in lab.run(f"{line} --check")
+            return
         for options in ("", "--check"):
             assert "belongs to the project" in lab.run(f"{line} {options}", 2)
 

@@ -15,7 +15,7 @@ from tests.unit.safeguards.swarm import Swarm
 def failure(shop, repository, monkeypatch):
     """Return the output of a rebuild that has failed at its last step."""
 
-    def fail(*arguments):
+    def fail(*arguments, **options):
         raise MachineError("service shop_db does not start")
 
     shop.run("cluster backup")

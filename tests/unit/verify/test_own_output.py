@@ -30,6 +30,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFi
     cluster = Mock(inventory=lambda: load_inventory(["n-1,"]))
     cluster.name = "c"
     cluster.view.return_value = ClusterView([Node("n-1", "127.0.0.1", "manager", "")], no_access)
+    cluster.nodes = cluster.view.return_value.nodes
     status = Mock(NodeStatus, state="running", problem="", unformed=())
     status.name = "n-1"
     explanations = Mock(unexplained=lambda area, lines: lines)
