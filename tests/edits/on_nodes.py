@@ -93,7 +93,7 @@ class RealNodes:
         self.lab, self.files = lab, files
         self.stack, self.port = f"story{number:03}", 10000 + 100 * number
         cluster = self._cluster()
-        self.hosts = {node.index: node.name for node in cluster.nodes}
+        self.hosts = {number: lab.node(number) for number in range(1, len(cluster.nodes) + 1)}
         self.registry = f"{registry_of(cluster).address}/"
         self._down, self._is_alone, self._stored, self._runs = 0, False, {}, set()
         self._connect()
@@ -103,7 +103,8 @@ class RealNodes:
 
     def _connect(self):
         cluster = self._cluster()
-        managers = (n for n in cluster.nodes if n.swarm == "manager" and n.index != self._down)
+        down = self.hosts.get(self._down)
+        managers = (n for n in cluster.nodes if n.swarm == "manager" and n.name != down)
         self.managers = [engine_of(cluster, node.name) for node in managers]
 
     def run(self, folder, arguments, kill=0):
