@@ -85,7 +85,14 @@ def restore(
     request = replace(request, node=request.node and cluster.node(request.node).name)
     with suppress(UsageError):  # The node of the backup may be gone.
         request = replace(request, origin=request.origin and cluster.node(request.origin).name)
-    backup = _latest(operation, snapshot, repository, named, request)
+    try:
+        backup = _latest(operation, snapshot, repository, named, request)
+    except UsageError:  # A volume that binds a folder is saved as that folder.
+        folder = request.volume and snapshot.bound_folder(request.volume)
+        if folder == request.volume:
+            raise
+        request = replace(request, volume=folder)
+        backup = _latest(operation, snapshot, repository, named, request)
     saved = {source for part in backup.parts("data") for source in part.paths}
     snapshot = observe.with_copies(operation, snapshot, saved)
     if backup.entry.cluster_id != cluster.store.read_identity():

@@ -17,7 +17,7 @@ from provision.access.homes import Copies, Copy, Home, Layout
 from provision.agent.docker.service_state import Health, assess
 from provision.stacks.snapshot import Container, Mount
 from provision.stacks.snapshot import Image as Image
-from provision.stacks.specs import Row, is_within, mounts
+from provision.stacks.specs import Row, is_within, mounts, named_volumes
 from provision.stacks.steps.data import KeepVolume
 
 INCLUDE = "provision.backup"
@@ -103,6 +103,12 @@ class Snapshot:
         """Return where a node's volume has its files, or None if the node lacks it."""
         row = self.engine_volumes.get(node, {}).get(name)
         return homes.volume_source(name, row["Driver"], row.get("Options")) if row else None
+
+    def bound_folder(self, volume: str) -> str:
+        """Return the one folder that services bind under a volume's name, or else that name."""
+        own = (m for spec in self.specs.values() for m in named_volumes(spec))
+        sources = {homes.declared_source(mount) for mount in own if mount["Source"] == volume}
+        return (sources.pop() if len(sources) == 1 else "") or volume
 
     def contains(self, node: str, outer: str, inner: str) -> bool:
         """Return whether a source is another one or a part of it, by its name or through a link."""

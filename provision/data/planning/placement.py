@@ -352,9 +352,8 @@ def _discarded(
     for task in (c for c in snapshot.containers if c.is_running and c.service in services):
         spec = snapshot.specs[task.service]
         for target, source in task.sources.items():
-            is_anonymous = ANONYMOUS.fullmatch(source) and not mounts(spec).get(target, {}).get(
-                "Source"
-            )
+            is_declared = mounts(spec).get(target, {}).get("Source")
+            is_anonymous = ANONYMOUS.fullmatch(source) and not is_declared
             is_data = not (SCRATCH.fullmatch(target) or is_disposable(spec, target))
             if is_anonymous and is_data and not snapshot.copy(task.node, source).is_empty:
                 note = (

@@ -105,7 +105,7 @@ def test_a_move_and_a_backup_take_the_folder_that_the_task_has(disks, repository
     put(disks)
     disks.run("cluster backup")
     (disks[1].path("/mnt/old") / "precious").unlink()
-    disks.run("cluster restore --service shop_db --yes")
+    disks.run("cluster restore --volume data --yes")
     disks.run(MOVE)
     assert "precious" in seen(disks)
 
