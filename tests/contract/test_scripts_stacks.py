@@ -130,3 +130,6 @@ def test_nothing_else_starts_on_the_open_files_of_a_database(shop, stack, servic
 def test_the_same_server_waits_while_a_node_cannot_tell_which_files_are_open(shop):
     shop[2].answers = False
     shop.refuse(shop.compose("renamed", db=DB), "does not tell whether it has files open")
+    shop[2].power(on=False)
+    changed = shop.compose(postgres=DB | {"command": "serve -v"})
+    shop.refuse(changed, "does not tell whether it has files open")

@@ -97,7 +97,8 @@ def _open_files(plan: Plan, old: Row, data: Collection[str]) -> list[str] | None
     """Return the files that a service holds open in some data, or None if that is unknown."""
     snapshot = plan.snapshot
     paths: list[str] = []
-    if homes.replicas(old) != 0 and snapshot.last_node(old["Name"]) in snapshot.silent:
+    nodes = places(snapshot, old) if homes.has_home(old) else {snapshot.last_node(old["Name"])}
+    if homes.replicas(old) != 0 and nodes.intersection(snapshot.silent):
         return None
     for task in (task for task in snapshot.containers_of(old["Name"]) if task.is_running):
         targets = tuple(t for t, s in task.sources.items() if snapshot.overlapping([s], data))
@@ -264,7 +265,10 @@ def _check_second_writer(plan: Plan, spec: Row, old: Row, common: list[str]) -> 
     if paths:
         reason = f"{other} has files open there, such as {clean(paths[0])}"
         raise UsageError(f"nothing was changed, because {text}, and {reason}", hint=way)
-    if paths is None and not plan.questions and _runs_same_command(spec, old):
+    # Both would start at once when that node returns.
+    waits_for_node = homes.has_home(old) and places(snapshot, old) <= set(snapshot.silent)
+    is_unknown = paths is None and not plan.questions
+    if is_unknown and (waits_for_node or _runs_same_command(spec, old)):
         reason = "its node does not tell whether it has files open there"
         raise UsageError(f"nothing was changed, because {text}, and {reason}", hint=way)
     plan.warn(text.replace("would write", "writes") + (f"; {way}" if may_continue else ""))
