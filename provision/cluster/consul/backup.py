@@ -57,18 +57,19 @@ _RESTORE_SCRIPT = (
 )
 
 
-def save(cluster: Cluster, file: Path) -> str:
+def save(cluster: Cluster, file: Path, server: Node | None = None) -> str:
     """Save a snapshot, and return the output of `consul snapshot inspect`.
 
     Parameters:
         file: the snapshot. An existing file is replaced after the new snapshot has been checked.
             Only the owner can read it.
+        server: the server to ask, instead of the first one.
 
     Raises:
         UsageError: the file cannot be written.
         MachineError: Consul returns no snapshot or a damaged one.
     """
-    server = find(cluster, None)
+    server = server or find(cluster, None)
     with replacing(file) as temporary:
         for _ in range(_ATTEMPTS - 1):
             with suppress(MachineError):
@@ -80,10 +81,10 @@ def _save_once(cluster: Cluster, server: Node, file: Path) -> str:
     """Save one snapshot, and return the output of `consul snapshot inspect`."""
     with file.open("wb") as snapshot:
         _run(cluster, server, _SAVE_SCRIPT, _curl_header(cluster), stdout=snapshot)
-    return inspect(cluster, file)
+    return inspect(cluster, file, server)
 
 
-def inspect(cluster: Cluster, file: Path) -> str:
+def inspect(cluster: Cluster, file: Path, server: Node | None = None) -> str:
     """Return the output of `consul snapshot inspect` for a file.
 
     Raises:
@@ -94,7 +95,7 @@ def inspect(cluster: Cluster, file: Path) -> str:
         content = file.read_bytes()
     except OSError as error:
         raise UsageError(f"cannot read {file}: {error.strerror}") from error
-    return _run(cluster, find(cluster, None), _INSPECT_SCRIPT, content).decode()
+    return _run(cluster, server or find(cluster, None), _INSPECT_SCRIPT, content).decode()
 
 
 def plan_restore(

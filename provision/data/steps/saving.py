@@ -286,8 +286,10 @@ def _owners(operation: SwarmOperation, node: str, paths: Sequence[str]) -> dict[
 def _save_consul(backup: BackupRun, index: zipfile.ZipFile) -> None:
     cluster = backup.operation.cluster
     file = cluster.store.directory / "backups" / "consul-for-restic.snap"
+    view = backup.operation.view
+    server = next((node for node in view.servers if not view.check_connection(node)), None)
     try:
-        consul_backup.save(cluster, file)
+        consul_backup.save(cluster, file, server)
         index.write(file, contents.CONSUL)
     except MachineError as error:
         backup.missing.append(f"Consul's data: {error.message}")

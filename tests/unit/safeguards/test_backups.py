@@ -178,6 +178,13 @@ def test_retention_keeps_the_files_of_a_former_replica_even_on_a_silent_node(lab
         assert [last, back_up(lab, "--keep-last 1")[0]] == list(listed(lab))
 
 
+def test_consul_is_saved_through_another_server_while_the_first_is_down(unformed):
+    unformed.form(managers=3, consul=True)
+    unformed[1].power(on=False)
+    assert "Consul's data" not in unformed.run("cluster backup")
+    assert unformed.seen("consul save")
+
+
 def test_a_backup_without_consul_is_incomplete(unformed):
     unformed.form(nodes=1, consul=True)
     with unformed.at("consul save"):
