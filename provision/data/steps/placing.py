@@ -24,9 +24,12 @@ from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, set_labels, update
 from provision.cluster.survey.changes import Effect
 from provision.data.contents import Backup, Part
+from provision.data.steps.waiting import wait_until_running
 from provision.stacks.specs import Row, Spec, with_mounts
 from provision.stacks.steps.data import KeepOptions, KeepVolume
 from provision.terminal import clean
+
+_RESTART_TIMEOUT = 90.0
 
 Labels = Mapping[str, Mapping[str, str]]
 """Sources, each with the labels that it gets if it is a new volume."""
@@ -121,6 +124,9 @@ class Tie(Action[Operation]):
             for step in (step for step in steps if step.anonymous != step.name):
                 step.rename(view, cluster.node(step.node))
             add_mounts(Homes.read(view).engine, service, [step.mount for step in steps])
+        # Swarm would not stop a task that it places just as the home loses its label.
+        for service in self.volumes:
+            wait_until_running(operation, service, _RESTART_TIMEOUT)
 
 
 def _why_kept(step: KeepVolume) -> str:

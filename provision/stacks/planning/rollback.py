@@ -78,6 +78,13 @@ def plan_rollback(snapshot: Snapshot, request: Request, number: int | None) -> P
             )
         if image not in builds and "@" not in image:
             plan.warn(f"the release did not pin {image}, which may now name another version")
+    for other, spec in snapshot.layout.specs.items():
+        name = full_name(written_name(spec))
+        if other not in snapshot.live and name in builds.values() and image_of(spec) not in builds:
+            plan.warn(
+                f"{name} means this release's build again, also for the next deployment of "
+                f"service {other}; to prevent that, push its build again first"
+            )
     wanted = [spec["Name"] for spec in stack.services]
     outdated = [job for job in release.differing(snapshot.live) if job not in wanted]
     for job in outdated:

@@ -136,7 +136,7 @@ class Rollout:
                 )
             steps += [self._await(awaited, is_unproven)] if awaited else []
             for name in names:
-                steps += self._roll_out(name)
+                steps += self._roll_out(name, placement.nodes[name])
         for name in self.leaving:
             steps += self._remove(name)
         warn_of_new_addresses(plan, stack, self._specs, self._restarted)
@@ -242,9 +242,9 @@ class Rollout:
             yield self._put("Restarted", spec, reason="as it is, to allow a rollback to it")
             yield AwaitHealth({name: spec}, self._timeout, [name], may_fail=True)
 
-    def _roll_out(self, name: str) -> Iterator[Step]:
+    def _roll_out(self, name: str, nodes: Collection[str]) -> Iterator[Step]:
         spec, snapshot = self._specs[name], self._snapshot
-        gone = writers.in_the_way(self._plan, spec, self._specs, self.leaving, self._named)
+        gone = writers.in_the_way(self._plan, spec, self._specs, self.leaving, self._named, nodes)
         if former := self._renamed.get(name):
             self._plan.say(
                 f"note: service {name} takes over the data of {former}, after that has stopped"

@@ -202,11 +202,13 @@ def in_the_way(
     specs: Mapping[str, Row],
     leaving: Collection[str],
     named: Collection[str],
+    nodes: Collection[str] | None = None,
 ) -> list[str]:
     """Return the services that have to stop before a service may write to their data.
 
     Parameters:
         named: further services that the files know, such as those of other profiles.
+        nodes: where the service can start, if that is known.
 
     Raises:
         UsageError: a service that the files do not name would keep writing.
@@ -225,7 +227,10 @@ def in_the_way(
             _require_answer(snapshot, other, common)
             result.append(other)
         elif not (new or other in named or _is_shared(spec) or _is_shared(old)):
-            _check_second_writer(plan, spec, old, common)
+            is_local = set(common) <= homes.data_of(spec, disposable=True).keys()
+            own_nodes = allowed(snapshot.layout, spec) if nodes is None else nodes
+            if not is_local or places(snapshot, old).intersection(own_nodes):
+                _check_second_writer(plan, spec, old, common)
     for plain in (c for c in snapshot.containers if c.is_running and not c.service):
         if common := sorted(gained & {*plain.sources.values()}):
             plan.warn(f"container {plain.name} on {plain.node} also writes to {', '.join(common)}")
@@ -245,9 +250,6 @@ def _check_second_writer(plan: Plan, spec: Row, old: Row, common: list[str]) -> 
     """Refuse a service beside a database that the files do not name, or else warn."""
     snapshot, other = plan.snapshot, old["Name"]
     is_own = other in snapshot.running
-    is_local = set(common) <= homes.data_of(spec, disposable=True).keys()
-    if is_local and not places(snapshot, old) & set(allowed(snapshot.layout, spec)):
-        return
     if is_own and snapshot.health(other).is_done:
         return
     text = f"service {spec['Name']} would write to {', '.join(common)} beside service {other}"
@@ -257,7 +259,7 @@ def _check_second_writer(plan: Plan, spec: Row, old: Row, common: list[str]) -> 
     if is_own:
         may_continue = is_twin or has_its_target
         text += ", which is not in the files"
-        way = f"keep {other} in the files, or add --prune to replace it; or {_SHARE}"
+        way = f"if this is a rename, add --prune; otherwise keep {other} in the files, or {_SHARE}"
     else:  # The same server on the same data may belong to a renamed stack.
         may_continue = is_twin and has_its_target and homes.replicas(old) == 1
         way = f"run `provision docker service scale {other}=0` first, or {_SHARE}"

@@ -266,6 +266,25 @@ def test_a_finished_job_names_each_node_that_it_leaves(lab):
     assert "without the files that data has on lab-node-1, lab-node-2" in output
 
 
+def test_volumes_of_one_name_at_different_homes_have_no_second_writer(shop):
+    shop.deploy("other", db=DB | on(3, "replicated"))
+    shop.deploy("other", db=DB | {"deploy": {"replicas": 0}})
+    assert "beside" not in shop.deploy("other", db=DB)
+
+
+def test_a_move_stops_a_service_only_after_it_has_restarted_with_its_real_options(disks):
+    def look():
+        (task,) = disks.running()
+        restarted.append(task is not first)
+
+    disks.deploy(top=bound("/mnt/old"), db=DB)
+    disks.deploy(top=bound("/mnt/new"), db=DB)
+    (first,), restarted = disks.running(), []
+    with disks.at(f"POST /nodes/{disks[1].node_id}", look):
+        disks.run(MOVE)
+    assert restarted == [True]
+
+
 def test_a_reader_keeps_following_the_same_writer(lab):
     services = {"reader": {"image": "tool:1", "volumes": ["data:/data:ro"]}}
     lab.deploy(db=DB, **services)

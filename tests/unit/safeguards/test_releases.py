@@ -176,3 +176,11 @@ def test_a_stack_that_the_swarm_would_refuse_changes_nothing(shop):
     shop.create_service("shop_web")
     shop.swarm.find("services", "shop_web")["Spec"]["Labels"].clear()
     shop.refuse(shop.compose(db=DB | {"image": "db:2"}, web=WEB), "shop_web", 4)
+
+
+def test_a_rollback_names_other_stacks_that_would_get_its_earlier_build(lab):
+    for content in ("first", "second"):
+        lab.push("web:1", content)
+        for stack in ("shop", "admin"):
+            lab.deploy(stack, web={"image": "web:1"})
+    assert "next deployment of service admin_web" in lab.run("deploy rollback shop")
