@@ -19,7 +19,7 @@ from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.registry import registry_of
 from tests import forked
-from tests.edits.plots import ACTIONS, generated
+from tests.edits.plots import ACTIONS, Edit, Kind, generated
 from tests.edits.project import volume_of
 from tests.edits.story import Story
 from tests.edits.world import FOLDERS, Sight, Task
@@ -76,6 +76,18 @@ for process in glob.glob("/proc/[0-9]*"):
             tasks[env["WHO"]] = env, version, rows, visible, row
 print(json.dumps([tasks, stored, logs]))
 """
+
+_OUTAGES = [
+    (([kind], False), [Edit("outage", choice=choice)])
+    for kind, choice in (
+        (Kind("named", node=2), 2),  # The stack is removed, and comes back with another name.
+        (Kind("beside", "global"), 0),  # A new stack has new data.
+        (Kind("shared", "global", node=3), 1),  # Another stack wants data without a home.
+        (Kind("above", node=3), 3),  # The service gets another name.
+        (Kind("bound", node=2), 4),  # The service gets another setting.
+    )
+]
+"""Plots in which the node that goes down has the data."""
 
 
 def _settings(image):
@@ -190,7 +202,8 @@ class RealNodes:
 
     @contextmanager
     def without(self, node):
-        self._provision("machine", "stop", "--yes", self.hosts[node])
+        # Tasks lose their anonymous volumes, as in any outage. The ledger checks all others.
+        self._provision("machine", "stop", "--yes", "--delete-volumes", self.hosts[node])
         try:
             self._down = node
             self._await_state(node, "down")
@@ -242,13 +255,13 @@ def plots(count, seed):
     """
     others = tuple(action for action in ACTIONS if action != "outage")
     long = generated(count // 10, 10, seed, others)
-    short = generated(1 + count // 50, 1, f"outages {seed}", ["outage"])
+    short = [_OUTAGES[(seed + index) % len(_OUTAGES)] for index in range(1 + count // 50)]
     for index in range(len(short)):
         long[index % len(long)][1].pop()
     return [*long, *short]
 
 
-def tell_all(lab, stories, folder, at_once=3):
+def tell_all(lab, stories, folder, at_once=4):
     """Tell stories on a cluster, and return the sum of their counts."""
     lab.run("image", "registry")
     add_package(tree := Tree(), "busybox-static", folder)
