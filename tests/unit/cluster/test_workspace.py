@@ -55,7 +55,7 @@ def test_a_folder_of_another_user_is_refused(
 ) -> None:
     untrusted_folder = tmp_path / ".provision"
     monkeypatch.setattr(os, "geteuid", lambda: OTHER_USER)
-    with pytest.raises(UsageError, match=r"not trusted: it belongs to \w+, not to 12345") as caught:
+    with pytest.raises(UsageError, match=r"not trusted: it belongs to \S+, not to 12345") as caught:
         workspace()
     assert "`mkdir .provision`" in str(caught.value.hint)
     assert f"`export PROVISION_DIR={untrusted_folder}`" in str(caught.value.hint)
