@@ -11,12 +11,11 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
-from importlib import import_module
 from itertools import chain
 from pathlib import Path
 from typing import Any
 
-from provision import deprecation, grouping, report
+from provision import grouping, report
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.errors import DataError, Location, ProvisionError
@@ -44,11 +43,6 @@ _EXIT_NO_HOSTS = 5
 _NOT_IDEMPOTENT = "the task changed something in the second run"
 
 
-def _from_common(keywords: dict[str, Any]) -> None:
-    import_module("provision.old_names.testing").convert_common(keywords)
-
-
-@deprecation.keywords(_from_common, common="commands")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trial:
     """One run of `provision test`.
@@ -85,13 +79,6 @@ class Trial:
     skipped_tags: Sequence[str] = ()
     runs_notest: bool = False
     has_default_tags: bool = True
-
-    @property
-    def common(self) -> Any:
-        """Return the command line's settings, for programs of earlier releases."""
-        deprecation.warn("Trial.common", "Trial.commands")
-        commands: Any = self.commands
-        return commands.common
 
     @property
     def is_plain(self) -> bool:

@@ -13,7 +13,7 @@ OF_CLUSTER = "cluster output"
 HOW_TO_FIX = """
 Programs that were written for these releases would fail. Keep the old beside the new:
   a command or an option          provision/cli/deprecated/
-  a Python module or name         provision/old_names/table.txt
+  a Python module or name         provision/old_names/moved.txt or table.txt
   a Python argument or attribute  provision.deprecation.keywords and attribute
   a module's parameter            its aliases
   a JSON key or a variable        write or read both names

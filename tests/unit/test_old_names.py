@@ -17,7 +17,6 @@ from provision.cluster.operation import Operation
 from provision.cluster.up import Up, up
 from provision.errors import Location, UsageError, nearest
 from provision.inventory import Group, Host, load_inventory
-from provision.old_names.moved import MOVED
 from provision.playbook import load_playbook
 from provision.runner import events
 from provision.runner.catalog import catalog
@@ -147,7 +146,57 @@ def test_the_result_of_up_has_its_old_attributes() -> None:
 
 
 def test_a_moved_module_is_the_same_under_both_names() -> None:
-    for old, new in MOVED.items():
+    for old in old_names.moves():
         package, _, name = old.rpartition(".")
-        assert getattr(importlib.import_module(package), name) is importlib.import_module(new)
-        assert importlib.import_module(old) is importlib.import_module(new)
+        module = importlib.import_module(old)
+        new = importlib.import_module(old_names.current_name(old))
+        assert getattr(importlib.import_module(package), name) is module
+        # A package gets a stand-in. A file in the old place would hide the move.
+        assert module is new or (hasattr(new, "__path__") and "__file__" not in vars(module)), old
+
+
+def with_moves(moves, table, code):
+    """Run a program with more lines in moved.txt and table.txt."""
+    return python(
+        "from provision import old_names\n"
+        f"rows, more = old_names._rows, {{'moved.txt': {moves}, 'table.txt': {table}}}\n"
+        "old_names._rows = lambda file: [*rows(file), *map(str.split, more[file])]\n" + code
+    )
+
+
+def test_a_module_is_found_after_several_moves():
+    result = with_moves(
+        ["first second.waits", "second.waits waiting"],
+        ["first errors suggest=nearest", "second.waits errors Wrong=UsageError"],
+        "import provision.first, provision.waiting, provision.errors as errors\n"
+        "assert provision.first is provision.waiting\n"
+        "assert (provision.first.suggest, provision.first.Wrong) == "
+        "(errors.nearest, errors.UsageError)",
+    )
+    assert result.returncode == 0, result.stderr
+    assert "`provision.first` is deprecated; use `provision.waiting`" in result.stderr
+    assert "`provision.second.waits` is deprecated" not in result.stderr
+
+
+def test_a_name_is_found_after_several_moves_with_all_its_old_arguments():
+    result = with_moves(
+        ["second hostport"],
+        ["first second a=b(among=choices)", "hostport errors b=nearest(choices=names)"],
+        "from provision.first import a\nassert a('wob', among=['web']) == 'web'",
+    )
+    assert result.returncode == 0, result.stderr
+    assert result.stderr.startswith(
+        "warning: `provision.first.a` is deprecated; use `provision.errors.nearest`\n"
+    )
+
+
+def test_the_modules_of_a_moved_package_are_loaded_once():
+    result = with_moves(
+        ["first second", "second inventory", "first.renamed inventory.sources"],
+        [],
+        "from provision.first import load_inventory, renamed\n"
+        "import provision.first.sources as old, provision.inventory as new\n"
+        "assert old is renamed is new.sources and load_inventory is new.load_inventory\n"
+        "assert 'renamed' not in vars(new)",
+    )
+    assert result.returncode == 0, result.stderr

@@ -7,7 +7,6 @@ from provision.errors import DataError, UsageError
 from provision.testing.molecule.config import Config
 from provision.testing.molecule.containers import command
 from provision.testing.molecule.images import Image, Images, image_of, login_for
-from provision.testing.stages import Trial
 
 ENTRY = {"name": "one", "image": "own"}
 
@@ -54,6 +53,8 @@ def test_credentials_go_only_to_their_own_registry():
 
 
 def test_a_trial_accepts_the_settings_of_an_earlier_release():
+    from provision.cli.testing.stages import Trial
+
     names = "runner title arguments has_inventory up_options groups tests runs_twice needs_nodes"
     trial = Trial(common=(common := Settings()), reports=None, **dict.fromkeys(names.split()))
     assert trial.common is trial.commands.common is common
