@@ -12,7 +12,7 @@ from functools import cache
 from typing import Any
 
 from provision.access.nodes import UNREACHABLE, Answer, HttpRequest, HttpResponse
-from provision.agent.http_request import TIMED_OUT
+from provision.agent.web.http_request import TIMED_OUT
 from provision.errors import (
     LoginRefused,
     PasswordMissing,

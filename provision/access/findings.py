@@ -15,7 +15,7 @@ from provision.access.repairs import (
     Repair,
     by_hand,
 )
-from provision.agent.http_request import CONNECTION_REFUSED
+from provision.agent.web.http_request import CONNECTION_REFUSED
 from provision.terminal import clean
 
 CLUSTER = "the cluster"

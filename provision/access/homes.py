@@ -19,9 +19,9 @@ from typing import Any, Self
 from provision.access import repairs
 from provision.access.swarm import RESTART_LABEL, answering_manager, container_of, node_name
 from provision.access.view import ClusterView, Finding, Node
-from provision.agent.data import UNREADABLE, examine
-from provision.agent.engine_api import Engine
-from provision.agent.survey.stored import may_hold_data
+from provision.agent.cluster.data import UNREADABLE, examine
+from provision.agent.cluster.survey.stored import may_hold_data
+from provision.agent.docker.engine_api import Engine
 from provision.errors import ProvisionError
 
 RECORD = "provision.home"

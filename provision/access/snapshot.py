@@ -1,6 +1,6 @@
 """Read the state of nodes, with one request per node. Plans, `status`, checks and repairs use it.
 
-``provision.agent.survey`` reads the parts. Those that depend on a cluster's settings are
+``provision.agent.cluster.survey`` reads the parts. Those that depend on a cluster's settings are
 interpreted in ``provision.cluster.survey``, and the others here.
 """
 
@@ -13,7 +13,7 @@ from typing import Any, Literal, TypeVar, get_args
 
 from provision.access.nodes import Answer, HttpRequest, HttpResponse, Node, Nodes
 from provision.access.view import ClusterView, NoAnswer
-from provision.agent.survey import survey
+from provision.agent.cluster.survey import survey
 
 Result = TypeVar("Result")
 Part = Literal["dockerd", "consul_agent", "disks", "interfaces", "reboot", "units", "holds"]
@@ -35,7 +35,7 @@ class Program:
         info: the Engine's ``/info``, or the agent's ``Config``; empty if it does not tell.
         error: why it does not answer at all.
         folder: the node's copy of the cluster's state.
-        files: the cure of each damaged file; see ``provision.agent.start_files``.
+        files: the cure of each damaged file; see ``provision.agent.cluster.start_files``.
         faults: what is wrong with each of these files, such as ``missing``.
         reason: the program's own error, if it has failed.
         is_off: whether it neither runs nor is about to.

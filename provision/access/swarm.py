@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
-from provision.agent.survey.tasks import ENDED_STATES as ENDED_STATES
+from provision.agent.cluster.survey.tasks import ENDED_STATES as ENDED_STATES
 from provision.errors import UsageError
 
 _UNAVAILABLE_REASONS = {

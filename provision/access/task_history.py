@@ -11,7 +11,7 @@ from typing import Any
 
 from provision.access.swarm import answering_manager, container_of, info_of, members
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.agent import health
+from provision.agent.cluster import health
 
 Task = Mapping[str, Any]
 

@@ -20,8 +20,8 @@ from provision.access.nodes import (
     Node,
     Nodes,
 )
-from provision.agent.engine_api import Body, Engine, Query, query_string
-from provision.agent.http_request import CONNECTION_REFUSED, TIMED_OUT
+from provision.agent.docker.engine_api import Body, Engine, Query, query_string
+from provision.agent.web.http_request import CONNECTION_REFUSED, TIMED_OUT
 from provision.threads import ThreadPool
 
 __all__ = [

@@ -12,7 +12,7 @@ import os
 import signal
 from typing import Any, Callable, Dict
 
-from provision.agent import safe_path
+from provision.agent.filesystem import safe_path
 
 
 def start(directory: str, work: Callable[[], Dict[str, Any]]) -> Dict[str, Any]:

@@ -372,7 +372,7 @@ def _run_module(
     if not isinstance(result, dict):
         raise TypeError("the module returned {} instead of a dict".format(type(result).__name__))
     if check and "mode" in task.args and (task.args.get("owner") or task.args.get("group")):
-        from provision.agent import permissions  # already imported by such modules
+        from provision.agent.filesystem import permissions
 
         if task.nothing_pending and task.args.get("state") not in ("absent", "link"):
             permissions.ids(task.args)

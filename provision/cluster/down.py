@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision.agent.survey.owner import MARK
+from provision.agent.cluster.survey.owner import MARK
 from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.connections.docker_context import remove_context

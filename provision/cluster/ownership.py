@@ -15,8 +15,8 @@ from contextlib import suppress
 from provision import grouping
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.agent.ownership import write_mark
-from provision.agent.survey.owner import MARK
+from provision.agent.cluster.ownership import write_mark
+from provision.agent.cluster.survey.owner import MARK
 from provision.cluster import servers
 from provision.cluster.act.creation import raise_failures
 from provision.cluster.cluster import Cluster

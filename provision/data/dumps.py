@@ -1,4 +1,4 @@
-"""Copy the dump of a service from its node, where ``provision.agent.dump`` supervises it."""
+"""Copy the dump of a service from its node, where ``agent.cluster.dump`` supervises it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import IO, cast
 
-from provision.agent import dump
+from provision.agent.cluster import dump
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.data import archives

@@ -14,9 +14,9 @@ from pathlib import PurePosixPath
 from provision.access import homes
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView, Node
-from provision.agent.data import STACK_FOLDERS
+from provision.agent.cluster.data import STACK_FOLDERS
+from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.survey.stored import ANONYMOUS
 from provision.cluster.connections.engines import engine_of
 from provision.cluster.operation import Operation
 from provision.data.inventory.mounts import can_be_saved

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping
 from provision.access import homes
 from provision.access.homes import Home, Homes, find_copies
 from provision.access.view import Node
-from provision.agent.data_staging import create_folder
+from provision.agent.cluster.data_staging import create_folder
 from provision.agent.docker.convergence import STABLE_SECONDS
 from provision.agent.docker.service_state import is_job, is_periodic
 from provision.cluster.connections.engines import engine_errors, manager_of

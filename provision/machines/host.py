@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Literal
 
 from provision import processes
-from provision.agent import kernel
+from provision.agent.system import kernel
 from provision.errors import MachineError, UsageError
 from provision.machines import capabilities, host_limits, registry
 from provision.machines.debian_sources import host_mirror

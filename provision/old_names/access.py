@@ -12,10 +12,11 @@ from provision.access.homes import Spec
 from provision.access.repairs import BOOTSTRAP, by_hand
 from provision.access.task_history import Task
 from provision.access.view import ClusterView, Finding, Node
-from provision.agent import data_staging, probe
+from provision.agent import probe
+from provision.agent.cluster import data_staging
+from provision.agent.cluster.survey.tasks import summaries
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.service_state import by_replica, can_end
-from provision.agent.engine_api import Engine
-from provision.agent.survey.tasks import summaries
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.operation import Operation
@@ -40,9 +41,10 @@ def _run_step(call: Callable[..., Any], module: str, step: str, arguments: Seque
     """Translate a step of the agent of 0.5.0 for ``probe.call``, here or on a node."""
     if (module, step) == ("health", "restart"):
         program, addresses, more = arguments
-        facts = call(module, "examine", [program])
+        facts = call("cluster.health", "examine", [program])
         arguments = [program, addresses, list(facts["files"]), more, facts["reason"]]
-    return call(*_MOVED_STEPS.get((module, step), (module, step)), list(arguments))
+    module, step = _MOVED_STEPS.get((module, step), (module, step))
+    return call(f"cluster.{module}", step, list(arguments))
 
 
 def _on_node(

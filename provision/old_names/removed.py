@@ -9,7 +9,7 @@ from pathlib import Path
 
 from provision.access.homes import constraints, data_of, replicas
 from provision.access.view import ClusterView, Node
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode

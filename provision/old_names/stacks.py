@@ -11,14 +11,14 @@ from functools import partial
 from typing import Any, TypeVar
 
 from provision import deprecation
+from provision.agent.cluster.swarm_lock import STEPS
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import full_name
 from provision.agent.docker.service_state import Health, assess, is_job
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.task_ends import tasks_of
-from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
-from provision.agent.swarm_lock import STEPS
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cli.output import progress as show_progress
 from provision.cluster.cluster import Cluster

@@ -18,8 +18,8 @@ from urllib.parse import urlsplit
 
 from provision import processes
 from provision.agent.docker.build import build as build_on_engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of, find_image
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 
 from provision import processes
 from provision.access.swarm import node_name
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.engine_api import Engine, segment
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from provision.access.homes import Copies, Copy
 from provision.access.swarm import container_of
-from provision.agent.survey.stored import ANONYMOUS, may_hold_data
+from provision.agent.cluster.survey.stored import ANONYMOUS, may_hold_data
 from provision.errors import TaskFailed
 from provision.stacks.snapshot import Container, Mount
 from provision.stacks.specs import SCRATCH, Row, is_disposable, is_within

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from typing import Any
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of, find_image, read_progress
 from provision.agent.docker.registries import split_name
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.images.availability import Fault, Resolved, ask_registry
 from provision.cluster.images.source import registry_digest

@@ -10,8 +10,8 @@ from typing import TypeVar
 
 from provision.access.swarm import node_name
 from provision.access.view import ClusterView
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import login_header
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of

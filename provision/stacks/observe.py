@@ -13,14 +13,14 @@ from typing import Any
 from provision.access import homes
 from provision.access.usage import Usage
 from provision.access.view import NoAnswer, Node
-from provision.agent import data, open_files
-from provision.agent.data import STACK_FOLDERS
+from provision.agent.cluster import data, open_files
+from provision.agent.cluster.data import STACK_FOLDERS
+from provision.agent.cluster.survey.stored import SERVICE_LABEL, may_hold_data
+from provision.agent.docker.engine_api import Engine, EngineError
 from provision.agent.docker.images import find_image
 from provision.agent.docker.networks import swarm_networks
 from provision.agent.docker.registries import full_name
 from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
-from provision.agent.engine_api import Engine, EngineError
-from provision.agent.survey.stored import SERVICE_LABEL, may_hold_data
 from provision.agent.task import ModuleFailed
 from provision.cluster.images.names import version_name
 from provision.cluster.survey.network_check import overlay_mtu

@@ -12,10 +12,10 @@ from contextlib import suppress
 from typing import Any
 
 from provision.access.homes import Layout
+from provision.agent.cluster.survey.stored import SERVICE_LABEL
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of, find_image, find_same
 from provision.agent.docker.registries import full_name
-from provision.agent.engine_api import Engine
-from provision.agent.survey.stored import SERVICE_LABEL
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of

@@ -15,13 +15,13 @@ from dataclasses import asdict, dataclass, fields, replace
 from datetime import UTC, datetime
 from typing import Any
 
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.networks import swarm_networks
 from provision.agent.docker.service_state import can_end, is_finished
 from provision.agent.docker.stack_parts import KEEPS_LABEL, remove, stack_objects
 from provision.agent.docker.stack_specs import STACK_LABEL, differences, references
 from provision.agent.docker.swarm import update_object
 from provision.agent.docker.task_ends import tasks_of
-from provision.agent.engine_api import Engine, segment
 from provision.errors import UsageError
 from provision.stacks.specs import (
     Row,

@@ -9,10 +9,10 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from provision.access import homes
-from provision.agent.data import STACK_FOLDERS
+from provision.agent.cluster.data import STACK_FOLDERS
+from provision.agent.cluster.survey.stored import DEFAULT_ROOT
 from provision.agent.docker.registries import split_name
 from provision.agent.docker.stack_specs import STACK_LABEL, Changes, differences
-from provision.agent.survey.stored import DEFAULT_ROOT
 from provision.cluster.placement.rules import unpinned
 from provision.compose.names import PREDEFINED_NETWORKS
 

@@ -19,10 +19,10 @@ from pathlib import Path
 from typing import Any
 
 from provision.access import homes
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.images import content_of
 from provision.agent.docker.networks import in_swarm
 from provision.agent.docker.stack_parts import KEEPS_LABEL, stack_objects
-from provision.agent.engine_api import Engine, segment
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import manager_of
 from provision.cluster.images.bake import bake

@@ -7,8 +7,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from provision.agent.docker.engine_api import Engine, EngineError
 from provision.agent.docker.images import content_of
-from provision.agent.engine_api import Engine, EngineError
 from provision.cluster.images.names import version_name
 from provision.cluster.images.push import Pushed
 from provision.cluster.images.source import ImageSource

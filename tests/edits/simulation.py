@@ -19,7 +19,7 @@ from contextlib import (
 )
 from unittest.mock import patch
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.cli.app import run
 from provision.threads import ThreadPool
 from tests.edits.plots import ACTIONS, THEMES, generated

@@ -3,7 +3,7 @@
 from contextlib import AbstractContextManager
 from typing import NamedTuple, Protocol
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 
 FOLDERS = ("/data", "/side")
 """The folders of a container that can have rows."""

@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision.agent.swarm_lock import PREFIX
+from provision.agent.cluster.swarm_lock import PREFIX
 from provision.verify.checks.swarm import SERVICES
 from provision.verify.checks.workload import IMAGE
 from provision.waiting import attempts

@@ -45,7 +45,7 @@ class FakeNodes:
 
 
 def is_snapshot(function: str, arguments: Sequence[Any]) -> bool:
-    return function == "call" and arguments[0] == "survey"
+    return function == "call" and arguments[0] == "cluster.survey"
 
 
 def snapshot(nodes: FakeNodes, node: str, parts: Mapping[str, Any], **consul: Any) -> Answer:

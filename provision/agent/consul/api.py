@@ -12,7 +12,7 @@ from urllib.parse import urlencode
 
 from provision.agent.spec import Param
 from provision.agent.task import ModuleFailed
-from provision.agent.tls import Tls, client_context
+from provision.agent.web.tls import Tls, client_context
 
 if TYPE_CHECKING:
     from http.client import HTTPConnection

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Any, Dict, Mapping, Tuple
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.task import ModuleFailed
 
 Version = Tuple[int, int]

@@ -11,11 +11,12 @@ import tarfile
 from typing import Any, Dict, List, Mapping, NamedTuple, Optional
 from urllib.parse import urlencode
 
-from provision.agent import safe_path, temporary_files
+from provision.agent import temporary_files
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of
 from provision.agent.docker.registries import is_id
 from provision.agent.docker.streams import download
-from provision.agent.engine_api import Engine
+from provision.agent.filesystem import safe_path
 from provision.agent.task import ModuleFailed
 
 

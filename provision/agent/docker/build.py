@@ -12,10 +12,10 @@ import tarfile
 import tempfile
 from typing import Any, Dict, List, Pattern, Tuple
 
-from provision.agent import safe_path
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import read_progress
 from provision.agent.docker.registries import build_login_header
-from provision.agent.engine_api import Engine
+from provision.agent.filesystem import safe_path
 from provision.agent.task import ModuleFailed
 
 _WILDCARDS = re.compile(r"\*\*/|\*\*|\*|\?|\[[^\]]*\]|\\.|[^*?\[\\]+|.", re.DOTALL)

@@ -8,10 +8,10 @@ import os
 from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence
 
 from provision.agent.conversion import to_dict
-from provision.agent.engine_api import DEFAULT_HOST, Engine
+from provision.agent.docker.engine_api import DEFAULT_HOST, Engine
 from provision.agent.spec import FALSE_WORDS, Param
 from provision.agent.task import ModuleFailed, ModuleTask, warn
-from provision.agent.tls import Tls
+from provision.agent.web.tls import Tls
 
 COLLECTION = "community.docker"
 

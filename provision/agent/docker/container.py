@@ -32,10 +32,10 @@ from provision.agent.docker.endpoints import (
     endpoint_matches,
     endpoint_settings,
 )
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.docker.images import find_image, pull
 from provision.agent.docker.registries import is_id
 from provision.agent.docker.replacement import Replacement
-from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleTask
 
 _NEEDED_TO_RECREATE = (("log_options", "log_driver"), ("restart_retries", "restart_policy"))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from typing import Any, Dict, Tuple
 
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.streams import demultiplexed
-from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any, Callable, Collection, Dict, List, Mapping, Optional, Set, Tuple
 
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.service_state import (
     Health,
     assess,
@@ -18,7 +19,6 @@ from provision.agent.docker.service_state import (
 )
 from provision.agent.docker.swarm import update_object
 from provision.agent.docker.task_ends import attempts_of, last_lines, tasks_of
-from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
 STABLE_SECONDS = 5.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Dict, Mapping
 
-from provision.agent.engine_api import Engine, segment
+from provision.agent.docker.engine_api import Engine, segment
 
 
 def endpoint_settings(entry: Mapping[str, Any]) -> Dict[str, Any]:

@@ -7,8 +7,8 @@ import json
 import re
 from typing import Any, BinaryIO, Dict, List, Optional
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import full_name, is_id, login_header, split_name
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 
 _LOADED_IMAGE_LINE = re.compile(r"^Loaded image(?: ID)?: (.+)$")

@@ -11,7 +11,7 @@ from provision.agent.docker.connection import (
     text_values,
     with_lowercase_booleans,
 )
-from provision.agent.engine_api import Engine, segment
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
 _FLAGS = {

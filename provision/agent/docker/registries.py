@@ -12,7 +12,7 @@ import subprocess
 import sys
 from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Tuple
 
-from provision.agent import files, safe_path
+from provision.agent.filesystem import files, safe_path
 from provision.agent.task import ModuleFailed
 
 _ID = re.compile(r"^(sha256:)?[0-9a-f]{12,64}$")

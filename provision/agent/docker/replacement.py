@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any, Callable, Dict, Mapping, Optional
 
-from provision.agent.engine_api import Engine, EngineError, segment
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed
 
 Inspection = Mapping[str, Any]

@@ -5,10 +5,10 @@ from __future__ import annotations
 import copy
 from typing import Any, Dict, Mapping, Optional, Tuple
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import full_name, login_header
 from provision.agent.docker.service_fields import FIELDS, Field, with_env_files, without_digest
 from provision.agent.docker.service_lists import list_fields
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 
 # Maps each mode to its key in the Spec.

@@ -10,9 +10,9 @@ import re
 import shlex
 from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Optional, Tuple
 
-from provision.agent import safe_path
 from provision.agent.docker.connection import engine_text
 from provision.agent.docker.registries import full_name, is_id
+from provision.agent.filesystem import safe_path
 from provision.agent.quantities import nanoseconds, size
 from provision.agent.task import ModuleFailed
 

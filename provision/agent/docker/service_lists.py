@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.networks import in_swarm, is_removed
 from provision.agent.docker.service_fields import Field
 from provision.agent.docker.swarm import find_named
-from provision.agent.engine_api import Engine
 from provision.agent.quantities import size
 from provision.agent.task import ModuleFailed
 

@@ -6,9 +6,9 @@ import copy
 import time
 from typing import Any, Callable, Dict, List, Mapping
 
-from provision.agent import kernel
 from provision.agent.docker.connection import timeout_of
 from provision.agent.docker.convergence import Watch, unfinished_work
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import with_digest
@@ -24,7 +24,7 @@ from provision.agent.docker.stack_specs import (
 )
 from provision.agent.docker.swarm import require_manager, update_object
 from provision.agent.docker.task_ends import tasks_of
-from provision.agent.engine_api import Engine, EngineError, segment
+from provision.agent.system import kernel
 from provision.agent.task import ModuleFailed, ModuleTask
 
 _REMOVAL_ORDER = ("services", "secrets", "configs", "networks")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 from typing import Any, Callable, Collection, Dict, List, Mapping, Optional, Sequence, Tuple
 
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.docker.networks import in_swarm, is_removed
 from provision.agent.docker.stack_specs import STACK_LABEL, references
 from provision.agent.docker.swarm import find_named
-from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed
 
 VERSION_LABEL = "provision.stack.version"

@@ -11,11 +11,11 @@ import binascii
 import hashlib
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from provision.agent import files
 from provision.agent.conversion import to_json, to_text
 from provision.agent.docker.connection import CONNECTION, text_values
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.docker.swarm import find_named, require_manager
-from provision.agent.engine_api import Engine, EngineError, segment
+from provision.agent.filesystem import files
 from provision.agent.spec import Param
 from provision.agent.task import ModuleTask
 

@@ -7,7 +7,7 @@ import struct
 import threading
 from typing import Any, BinaryIO, Callable, Dict, Iterator, List, Mapping, Optional, Tuple
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.task import ModuleFailed
 
 _FRAME = struct.Struct(">BxxxL")

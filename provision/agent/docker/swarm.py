@@ -7,7 +7,7 @@ import os
 import time
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from provision.agent.engine_api import Engine, EngineError, segment
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed
 
 # A node in these states may have the last copy of its swarm, which a forced leave would erase.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import List
 
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.service_state import Row, is_current
 from provision.agent.docker.streams import demultiplexed
-from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
 _LOG_LINES, _LOG_TIMEOUT = 15, 5

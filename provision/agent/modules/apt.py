@@ -8,7 +8,7 @@ import re
 import time
 from typing import Any, Dict, List, Tuple
 
-from provision.agent import apt_plan, aptget, dpkg
+from provision.agent.packages import apt_plan, aptget, dpkg
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -6,7 +6,7 @@ import glob
 import os
 from typing import Any, Dict, List
 
-from provision.agent import signing_keys
+from provision.agent.packages import signing_keys
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

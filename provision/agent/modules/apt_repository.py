@@ -7,7 +7,8 @@ import os
 import re
 from typing import Any, Dict, List, NamedTuple
 
-from provision.agent import aptget, editing, files, permissions
+from provision.agent.filesystem import editing, files, permissions
+from provision.agent.packages import aptget
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 

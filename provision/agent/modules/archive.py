@@ -10,7 +10,7 @@ import stat
 import tempfile
 from typing import Any, Dict, List, Set, Tuple
 
-from provision.agent import archives, file_info, files, permissions, safe_path
+from provision.agent.filesystem import archives, file_info, files, permissions, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 

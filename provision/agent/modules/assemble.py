@@ -6,8 +6,8 @@ import os
 import re
 from typing import Any, Dict, Iterable, List, Match, Optional
 
-from provision.agent import files, permissions
-from provision.agent.files import sha1
+from provision.agent.filesystem import files, permissions
+from provision.agent.filesystem.files import sha1
 from provision.agent.modules import copy
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask

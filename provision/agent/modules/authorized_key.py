@@ -7,9 +7,11 @@ import binascii
 import os
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
-from provision.agent import accounts, editing, files, http, http_request, safe_path
+from provision.agent.filesystem import editing, files, safe_path
 from provision.agent.spec import Param, Spec
+from provision.agent.system import accounts
 from provision.agent.task import ModuleTask
+from provision.agent.web import http, http_request
 
 SPEC = Spec(
     name="authorized_key",

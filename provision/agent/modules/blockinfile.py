@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Optional, Tuple
 
-from provision.agent import editing
+from provision.agent.filesystem import editing
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -6,8 +6,8 @@ import os
 import stat
 from typing import Any, Dict, Iterator, Optional, Tuple, Union
 
-from provision.agent import file_info, files, permissions, safe_path
-from provision.agent.files import sha1
+from provision.agent.filesystem import file_info, files, permissions, safe_path
+from provision.agent.filesystem.files import sha1
 from provision.agent.incoming import IncomingContent
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask

@@ -8,7 +8,7 @@ import shutil
 import tempfile
 from typing import Any, Dict, List, Optional
 
-from provision.agent import editing, files, safe_path
+from provision.agent.filesystem import editing, files, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

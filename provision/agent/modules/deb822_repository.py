@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 from typing import Any, Dict, List, Optional, Tuple
 
-from provision.agent import files, http, http_request, permissions
+from provision.agent.filesystem import files, permissions
 from provision.agent.spec import FALSE_WORDS, TRUE_WORDS, Param, Spec
 from provision.agent.task import ModuleTask
+from provision.agent.web import http, http_request
 
 SPEC = Spec(
     name="deb822_repository",

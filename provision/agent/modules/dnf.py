@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from typing import Any, Dict, List, Tuple
 
-from provision.agent import rpm
+from provision.agent.packages import rpm
 from provision.agent.spec import Param, Spec
 from provision.agent.task import Completed, ModuleFailed, ModuleTask
 

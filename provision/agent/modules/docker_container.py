@@ -7,7 +7,7 @@ from typing import Any, Dict
 from provision.agent.docker.connection import COLLECTION, with_engine
 from provision.agent.docker.container import Container
 from provision.agent.docker.container_params import PARAMS
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.spec import Spec
 from provision.agent.task import ModuleTask
 

@@ -6,8 +6,8 @@ import shlex
 from typing import Any, Dict, List
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.streams import attached
-from provision.agent.engine_api import Engine, segment
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Dict
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
-from provision.agent.engine_api import Engine, segment
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -11,7 +11,7 @@ from provision.agent.docker.connection import (
     select_keys,
     with_engine,
 )
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 

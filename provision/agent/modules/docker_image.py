@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Optional
 
-from provision.agent import safe_path
 from provision.agent.docker.archive import contains_exactly, save
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of, find_image, load, pull, push, tag
 from provision.agent.docker.registries import full_name, is_id, split_name
-from provision.agent.engine_api import Engine
+from provision.agent.filesystem import safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -6,9 +6,9 @@ from typing import Any, Dict, List
 
 from provision.agent.docker.archive import contains_exactly, save
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of, find_image
 from provision.agent.docker.registries import full_name, is_id
-from provision.agent.engine_api import Engine
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

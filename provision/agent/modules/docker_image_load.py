@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Dict
 
-from provision.agent import safe_path
 from provision.agent.docker.archive import images_in
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import find_image, find_same, load
-from provision.agent.engine_api import Engine
+from provision.agent.filesystem import safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any, Dict, Optional
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import find_image, pull
 from provision.agent.docker.registries import full_name, is_id
-from provision.agent.engine_api import Engine
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, Dict
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine, EngineError
 from provision.agent.docker.registries import DOCKER_HUB, Credentials, registry_key
-from provision.agent.engine_api import Engine, EngineError
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

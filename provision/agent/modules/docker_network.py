@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Optional
 
-from provision.agent import kernel
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
 from provision.agent.docker.endpoints import configured_settings, connect, disconnect
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.docker.networks import (
     body,
     body_of,
@@ -18,8 +18,8 @@ from provision.agent.docker.networks import (
     overlaps,
     subnets,
 )
-from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.spec import Param, Spec
+from provision.agent.system import kernel
 from provision.agent.task import ModuleFailed, ModuleTask
 
 SPEC = Spec(

@@ -7,8 +7,8 @@ import time
 from typing import Any, Dict, Mapping, Optional
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, timeout_of, with_engine
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.docker.swarm import find_node, membership, require_manager, update_object
-from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 

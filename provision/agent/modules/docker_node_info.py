@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, Dict, List
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.swarm import find_node, require_manager
-from provision.agent.engine_api import Engine
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

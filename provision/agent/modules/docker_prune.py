@@ -12,7 +12,7 @@ from provision.agent.docker.connection import (
     engine_text,
     with_engine,
 )
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.quantities import size
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any, Dict
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.swarm import require_manager
-from provision.agent.engine_api import Engine
 from provision.agent.spec import Spec
 from provision.agent.task import ModuleTask
 

@@ -8,11 +8,11 @@ import time
 from typing import Any, Dict, List, Tuple
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.service_fields import without_digest
 from provision.agent.docker.stack_parts import stack_objects
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.swarm import require_manager
-from provision.agent.engine_api import Engine
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -6,6 +6,7 @@ import time
 from typing import Any, Dict, List, Tuple
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, timeout_of, with_engine
+from provision.agent.docker.engine_api import Engine, EngineError, EngineSilent, segment
 from provision.agent.docker.swarm import (
     Membership,
     find_node,
@@ -21,7 +22,6 @@ from provision.agent.docker.swarm_spec import (
     other_swarm,
     with_settings,
 )
-from provision.agent.engine_api import Engine, EngineError, EngineSilent, segment
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 

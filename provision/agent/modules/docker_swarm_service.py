@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import Any, Dict, Mapping, Optional, Tuple
 
-from provision.agent import kernel
 from provision.agent.docker.api_versions import SERVICE, require_support
 from provision.agent.docker.connection import COLLECTION, with_engine
 from provision.agent.docker.convergence import Watch
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import Desired
 from provision.agent.docker.service_params import PARAMS
 from provision.agent.docker.swarm import find_named, require_manager, update_object
-from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.spec import Spec
+from provision.agent.system import kernel
 from provision.agent.task import ModuleFailed, ModuleTask
 
 SPEC = Spec(

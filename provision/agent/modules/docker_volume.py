@@ -12,7 +12,7 @@ from provision.agent.docker.connection import (
     unquoted_keys,
     with_engine,
 )
-from provision.agent.engine_api import Engine, EngineError, segment
+from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

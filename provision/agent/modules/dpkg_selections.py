@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Dict
 
-from provision.agent import aptget, dpkg
+from provision.agent.packages import aptget, dpkg
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

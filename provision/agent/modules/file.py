@@ -6,7 +6,7 @@ import os
 import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
-from provision.agent import file_info, files, permissions, safe_path
+from provision.agent.filesystem import file_info, files, permissions, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

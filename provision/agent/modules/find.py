@@ -9,7 +9,7 @@ import stat
 import time
 from typing import Any, Callable, Dict, Iterator, List, Optional, Pattern
 
-from provision.agent import file_info, files, modes, safe_path
+from provision.agent.filesystem import file_info, files, modes, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 

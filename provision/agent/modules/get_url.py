@@ -10,17 +10,11 @@ import time
 import urllib.parse
 from typing import Any, Dict, Optional, Tuple
 
-from provision.agent import (
-    file_info,
-    files,
-    http,
-    http_request,
-    permissions,
-    safe_path,
-    temporary_files,
-)
+from provision.agent import temporary_files
+from provision.agent.filesystem import file_info, files, permissions, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
+from provision.agent.web import http, http_request
 
 SPEC = Spec(
     name="get_url",

@@ -7,8 +7,8 @@ import shutil
 import tempfile
 from typing import Any, Dict
 
-from provision.agent import archives, files
-from provision.agent.gitrepo import Repository
+from provision.agent.filesystem import archives, files
+from provision.agent.filesystem.gitrepo import Repository
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

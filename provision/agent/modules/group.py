@@ -5,8 +5,8 @@ from __future__ import annotations
 import grp
 from typing import Any, Dict, List, Optional
 
-from provision.agent import accounts
 from provision.agent.spec import Param, Spec
+from provision.agent.system import accounts
 from provision.agent.task import ModuleTask
 
 SPEC = Spec(

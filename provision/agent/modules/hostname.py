@@ -6,7 +6,7 @@ import os
 import socket
 from typing import Any, Dict
 
-from provision.agent import files
+from provision.agent.filesystem import files
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

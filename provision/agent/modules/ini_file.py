@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any, Dict, List, Optional
 
-from provision.agent import editing, file_info, files, permissions
-from provision.agent.ini_document import Document, Options, Section, Style
+from provision.agent.filesystem import editing, file_info, files, permissions
+from provision.agent.filesystem.ini_document import Document, Options, Section, Style
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

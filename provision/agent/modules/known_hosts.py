@@ -8,7 +8,7 @@ import hmac
 import os
 from typing import Any, Dict, List, NamedTuple, Optional
 
-from provision.agent import editing, file_info, files, permissions
+from provision.agent.filesystem import editing, file_info, files, permissions
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 

@@ -7,7 +7,7 @@ import shlex
 from shutil import which
 from typing import Any, Dict
 
-from provision.agent import files
+from provision.agent.filesystem import files
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

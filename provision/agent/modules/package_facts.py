@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import Any, Dict, Iterator, List
 
-from provision.agent import dpkg, rpm
+from provision.agent.packages import dpkg, rpm
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any, Dict, Optional, Tuple
 
-from provision.agent import editing
+from provision.agent.filesystem import editing
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any, Dict
 
-from provision.agent import signing_keys
+from provision.agent.packages import signing_keys
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

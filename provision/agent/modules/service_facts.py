@@ -8,7 +8,7 @@ from typing import Any, Dict
 
 from provision.agent import process
 from provision.agent.spec import Spec
-from provision.agent.systemd import Systemd
+from provision.agent.system.systemd import Systemd
 from provision.agent.task import ModuleTask
 
 SPEC = Spec(

@@ -6,8 +6,8 @@ import base64
 import os
 from typing import Any, Dict
 
-from provision.agent import files
-from provision.agent.files import sha1
+from provision.agent.filesystem import files
+from provision.agent.filesystem.files import sha1
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -6,7 +6,7 @@ import os
 import re
 from typing import Any, Dict, Optional
 
-from provision.agent import editing, files, safe_path
+from provision.agent.filesystem import editing, files, safe_path
 from provision.agent.spec import FALSE_WORDS, TRUE_WORDS, Param, Spec
 from provision.agent.task import ModuleTask
 

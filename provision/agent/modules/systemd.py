@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Dict
 
-from provision.agent import systemd
 from provision.agent.spec import Param, Spec
-from provision.agent.systemd import Systemd
+from provision.agent.system import systemd
+from provision.agent.system.systemd import Systemd
 from provision.agent.task import ModuleTask
 
 SPEC = Spec(

@@ -6,7 +6,7 @@ import os
 import tempfile
 from typing import Any, Dict
 
-from provision.agent import file_info, safe_path
+from provision.agent.filesystem import file_info, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

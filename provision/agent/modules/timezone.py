@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import Any, Dict
 
-from provision.agent import files
+from provision.agent.filesystem import files
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -9,22 +9,21 @@ import shutil
 import tempfile
 from typing import Any, Dict, Iterable, Iterator, List, Tuple
 
-from provision.agent import (
+from provision.agent.filesystem import (
     archives,
     file_info,
     files,
-    http,
-    http_request,
     modes,
     permissions,
     safe_path,
     unpack_options,
 )
-from provision.agent.archives import Member
+from provision.agent.filesystem.archives import Member
+from provision.agent.filesystem.unpack_options import Options
+from provision.agent.filesystem.unpacking import Plan
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
-from provision.agent.unpack_options import Options
-from provision.agent.unpacking import Plan
+from provision.agent.web import http, http_request
 
 SPEC = Spec(
     name="unarchive",

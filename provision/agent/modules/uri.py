@@ -8,9 +8,10 @@ import time
 import urllib.parse
 from typing import Any, Dict, Optional, Tuple
 
-from provision.agent import file_info, files, http, http_request, multipart, permissions
+from provision.agent.filesystem import file_info, files, permissions
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
+from provision.agent.web import http, http_request, multipart
 
 SPEC = Spec(
     name="uri",

@@ -6,8 +6,9 @@ import os
 import time
 from typing import Any, Dict, List
 
-from provision.agent import accounts, safe_path, selinux
+from provision.agent.filesystem import safe_path, selinux
 from provision.agent.spec import Param, Spec
+from provision.agent.system import accounts
 from provision.agent.task import ModuleTask
 
 SPEC = Spec(
@@ -145,7 +146,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if account is not None and args["create_home"] and _make_home(task):
         result["changed"] = True
     if args["generate_ssh_key"]:
-        from provision.agent import user_keys  # few calls need it
+        from provision.agent.system import user_keys
 
         user_keys.ensure(task, result)
     return _add_account_details(task, result)

@@ -10,7 +10,7 @@ import struct
 import time
 from typing import Any, Callable, Dict, Iterator, Match, NamedTuple, Optional, Set
 
-from provision.agent import file_info
+from provision.agent.filesystem import file_info
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

@@ -8,7 +8,7 @@ import os
 import re
 from typing import Any, Dict
 
-from provision.agent import files, permissions
+from provision.agent.filesystem import files, permissions
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 

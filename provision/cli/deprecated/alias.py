@@ -15,7 +15,7 @@ from provision.cli.operation import open_cluster
 from provision.errors import UsageError, did_you_mean
 
 if TYPE_CHECKING:
-    from provision.agent.engine_api import Engine
+    from provision.agent.docker.engine_api import Engine
 
 
 def warn(spelling: str) -> None:

@@ -16,10 +16,10 @@ from typing import Any
 import click
 
 from provision.agent.docker.convergence import Watch
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import mode_of, with_digest
 from provision.agent.docker.swarm import update_object
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cli import context
 from provision.cli.deploy import waiting_options

@@ -24,7 +24,7 @@ from provision.cli.output import table
 from provision.errors import UsageError, did_you_mean
 
 if TYPE_CHECKING:
-    from provision.agent.engine_api import Engine
+    from provision.agent.docker.engine_api import Engine
 
 Filters = dict[str, list[str]]
 Row = dict[str, Any]

@@ -14,8 +14,8 @@ from urllib.parse import parse_qsl
 
 import click
 
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.streams import frames
-from provision.agent.engine_api import Engine, segment
 from provision.agent.quantities import nanoseconds
 from provision.agent.task import ModuleFailed
 from provision.cli.deprecated.alias import (

@@ -15,9 +15,9 @@ from typing import Any, NamedTuple, TypeVar
 
 import click
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.service_fields import FIELDS, Field
 from provision.agent.docker.service_lists import list_fields
-from provision.agent.engine_api import Engine
 from provision.compose.long_form import expand_port
 from provision.errors import DataError, Location, UsageError
 

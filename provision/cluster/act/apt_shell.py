@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provision.agent.aptget import LOCK_TIMEOUT
+from provision.agent.packages.aptget import LOCK_TIMEOUT
 
 APT_GET = f"""
 apt_get() (

@@ -16,10 +16,10 @@ from typing import Any
 from provision import grouping
 from provision.access import ports
 from provision.access.view import Finding, NoAnswer, Node
-from provision.agent import port_rules
-from provision.agent.aptget import LOCK_TIMEOUT
-from provision.agent.port_rules import SERVICE
-from provision.agent.survey.network import TABLE
+from provision.agent.cluster import port_rules
+from provision.agent.cluster.port_rules import SERVICE
+from provision.agent.cluster.survey.network import TABLE
+from provision.agent.packages.aptget import LOCK_TIMEOUT
 from provision.cluster.cluster import Cluster, call_module
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.survey.changes import Change

@@ -13,8 +13,8 @@ from typing import Any
 from provision import grouping, hostport
 from provision.access import snapshot
 from provision.access.view import Finding, Node
-from provision.agent import health
-from provision.agent.restart import begin
+from provision.agent.cluster import health
+from provision.agent.cluster.restart import begin
 from provision.cluster.node_variables import setting
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm import autolock, restart

@@ -13,8 +13,8 @@ from posixpath import normpath
 
 from provision.access.homes import Homes, Layout, data_of, find_copies, read_only
 from provision.access.view import NoAnswer, Node
+from provision.agent.docker.engine_api import segment
 from provision.agent.docker.images import content_of
-from provision.agent.engine_api import segment
 from provision.cluster.act.creation import check_prepare
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.commands.bootstrap import bootstrap, require_valid_settings

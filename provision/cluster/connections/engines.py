@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.task import ModuleFailed
-from provision.agent.tls import Tls
+from provision.agent.web.tls import Tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ports, node_ssh
 from provision.cluster.credentials import docker_tls

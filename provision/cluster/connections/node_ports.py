@@ -14,7 +14,7 @@ from contextlib import ExitStack
 
 from provision import hostport
 from provision.agent.task import ModuleFailed
-from provision.agent.tls import Tls, client_context
+from provision.agent.web.tls import Tls, client_context
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh, tunnels
 from provision.cluster.credentials import consul_tls

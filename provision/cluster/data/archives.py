@@ -16,8 +16,8 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from typing import IO, Any
 
-from provision.agent import data, data_extraction, data_packing, data_staging
-from provision.agent.survey import stored
+from provision.agent.cluster import data, data_extraction, data_packing, data_staging
+from provision.agent.cluster.survey import stored
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.operation import Operation
@@ -45,7 +45,7 @@ _MODULES = {
 
 _PROGRAM = """
 import sys
-package = sys.modules["provision.agent"] = type(sys)("provision.agent")
+package = sys.modules["provision.agent.cluster"] = type(sys)("provision.agent.cluster")
 for name, text in {modules!r}:
     module = sys.modules[name] = type(sys)(name)
     setattr(package, name.rpartition(".")[2], module)

@@ -12,10 +12,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from provision.access.view import NoAnswer, Node
-from provision.agent import data, disks
+from provision.agent.cluster import data, disks
+from provision.agent.cluster.survey.stored import ANONYMOUS, is_of_the_host
+from provision.agent.docker.engine_api import segment
 from provision.agent.docker.images import content_of
-from provision.agent.engine_api import segment
-from provision.agent.survey.stored import ANONYMOUS, is_of_the_host
 from provision.cluster.connections import node_ssh
 from provision.cluster.data import saved_volumes
 from provision.cluster.data.saved_volumes import Source

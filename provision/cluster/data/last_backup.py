@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from provision.access.view import ClusterView, Finding, Node
-from provision.agent.disks import write_record
+from provision.agent.cluster.disks import write_record
 from provision.cluster.data import repository_disks
 from provision.cluster.operation import Operation
 from provision.errors import ProvisionError

@@ -13,8 +13,8 @@ from typing import IO, Any
 
 from provision import whole_file
 from provision.access.view import NoAnswer, Node
-from provision.agent import data
-from provision.agent.data_extraction import extract
+from provision.agent.cluster import data
+from provision.agent.cluster.data_extraction import extract
 from provision.cluster.connections import node_ssh
 from provision.cluster.data import archives, saved_volumes
 from provision.cluster.data.cargo import Cargo, megabytes, require_room

@@ -7,7 +7,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from provision.agent.data import unescape
+from provision.agent.cluster.data import unescape
 from provision.machines.store import ClusterStore
 
 MOUNTS, FSTAB = Path("/proc/self/mounts"), Path("/etc/fstab")

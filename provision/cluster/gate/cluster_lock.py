@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
 from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
-from provision.agent.swarm_lock import run
+from provision.agent.cluster.swarm_lock import run
 from provision.cluster.act.steps import Reach, Step
 from provision.cluster.gate.lock import EXPIRY, Lock
 from provision.cluster.model.quorum import Quorum

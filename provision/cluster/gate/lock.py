@@ -24,8 +24,8 @@ from typing import Any
 
 from provision.access.swarm import node_name
 from provision.access.view import NoAnswer
-from provision.agent.engine_api import Engine
-from provision.agent.swarm_lock import PREFIX, STEPS
+from provision.agent.cluster.swarm_lock import PREFIX, STEPS
+from provision.agent.docker.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
@@ -52,7 +52,7 @@ class Lock:
     """The lock of a stack, or of the whole cluster if ``stack`` is None.
 
     Parameters:
-        call: runs a function of ``provision.agent.swarm_lock`` for a manager.
+        call: runs a function of ``provision.agent.cluster.swarm_lock`` for a manager.
 
     Attributes:
         has_waited: whether another command was in the way.

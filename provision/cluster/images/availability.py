@@ -12,7 +12,7 @@ from provision.agent.docker.registries import DOCKER_HUB, full_name, registry_of
 from provision.agent.task import ModuleFailed
 
 if TYPE_CHECKING:
-    from provision.agent.engine_api import Engine
+    from provision.agent.docker.engine_api import Engine
 
 REGISTRY_TIMEOUT = 20.0
 

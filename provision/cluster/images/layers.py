@@ -16,9 +16,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import find_image
 from provision.agent.docker.registries import is_id
-from provision.agent.engine_api import Engine
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_errors

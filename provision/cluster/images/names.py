@@ -6,9 +6,9 @@ import hashlib
 import re
 from collections.abc import Iterable
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import tag
 from provision.agent.docker.registries import full_name, split_name
-from provision.agent.engine_api import Engine
 from provision.compose.image_names import MAX_TAG_LENGTH
 
 PLAIN_LABEL = "provision.plain-image"

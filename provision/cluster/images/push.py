@@ -14,8 +14,8 @@ from typing import Any, cast
 
 from provision.access.homes import constraints
 from provision.access.swarm import node_name
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import find_image, find_same, load
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of

@@ -13,9 +13,9 @@ from urllib.parse import urlencode
 
 from provision.agent.docker.archive import images_in
 from provision.agent.docker.connection import CONNECTION, connect
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of, find_image, find_same
 from provision.agent.docker.registries import full_name, is_id, split_name
-from provision.agent.engine_api import Engine
 from provision.agent.spec import Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster

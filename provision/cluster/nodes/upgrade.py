@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from provision.access.view import CLUSTER
-from provision.agent import upgrades
+from provision.agent.cluster import upgrades
 from provision.cluster.act.steps import Action
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.upgrade_plan import System, plan

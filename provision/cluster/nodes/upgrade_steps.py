@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from provision.access import units
 from provision.access.view import NoAnswer
-from provision.agent import reboots, upgrades
+from provision.agent.cluster import reboots, upgrades
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect

@@ -16,7 +16,7 @@ from provision.access.homes import (
     label,
 )
 from provision.access.view import ClusterView
-from provision.agent import data as agent
+from provision.agent.cluster import data as agent
 from provision.cluster.placement.rules import at_home
 from provision.cluster.placement.updates import amend, set_labels, update
 

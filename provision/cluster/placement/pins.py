@@ -17,8 +17,8 @@ from typing import Any
 from provision.access.swarm import answering_manager, members, swarm_of, tasks
 from provision.access.task_history import was_stopped
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.agent.docker.engine_api import segment
 from provision.agent.docker.service_state import assess, is_periodic
-from provision.agent.engine_api import segment
 from provision.cluster import journal
 from provision.cluster.operation import Operation
 from provision.cluster.placement.rules import PIN, pin_of, pinned, unpinned

@@ -11,9 +11,9 @@ from typing import Any
 
 from provision.access.homes import Homes, constraints, replicas
 from provision.access.view import NoAnswer
-from provision.agent import data as agent
+from provision.agent.cluster import data as agent
+from provision.agent.docker.engine_api import segment
 from provision.agent.docker.service_state import is_job
-from provision.agent.engine_api import segment
 from provision.cluster.journal import REMOUNT
 from provision.cluster.operation import Operation
 from provision.cluster.placement.rules import constrained

@@ -19,9 +19,9 @@ from provision.access.homes import (
 )
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import NoAnswer
-from provision.agent import data as agent
+from provision.agent.cluster import data as agent
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.service_state import assess, by_replica
-from provision.agent.engine_api import Engine, segment
 from provision.cluster import journal
 from provision.cluster.operation import Operation
 from provision.cluster.placement import remounts

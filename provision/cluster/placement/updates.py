@@ -9,7 +9,7 @@ from provision.access.homes import (
     Spec,
 )
 from provision.access.view import NoAnswer
-from provision.agent.engine_api import Engine, segment
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 from provision.waiting import attempts
 

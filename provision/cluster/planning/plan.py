@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from provision.agent.survey.stored import may_hold_data
+from provision.agent.cluster.survey.stored import may_hold_data
 from provision.cluster import servers
 from provision.cluster.act import port_restriction
 from provision.cluster.act.creation import check_prepare, drivers_view

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provision.agent.ownership import has_own_consul
+from provision.agent.cluster.ownership import has_own_consul
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import declared_variables
 from provision.errors import UsageError

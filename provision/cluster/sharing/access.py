@@ -11,7 +11,7 @@ from pathlib import Path
 
 from provision import hostport
 from provision.access.view import Finding, NoAnswer, Node
-from provision.agent import ownership
+from provision.agent.cluster import ownership
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ports

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from provision.access import units
 from provision.access.view import ClusterView, Finding, Node
-from provision.agent.survey.owner import CONSUL_CONFIG
+from provision.agent.cluster.survey.owner import CONSUL_CONFIG
 from provision.cluster.cluster import GOSSIP_KEY, Cluster
 from provision.cluster.credentials import consul_tls
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation

@@ -11,7 +11,7 @@ from typing import Any
 
 from provision.access import homes
 from provision.access.swarm import ENDED_STATES, host_name_of
-from provision.agent.survey.stored import may_hold_data
+from provision.agent.cluster.survey.stored import may_hold_data
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
 from provision.cluster.survey.tasks import read_schedule
 

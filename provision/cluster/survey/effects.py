@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from posixpath import normpath
 
-from provision.agent.survey.stored import ANONYMOUS, METRICS, may_hold_data
+from provision.agent.cluster.survey.stored import ANONYMOUS, METRICS, may_hold_data
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.interruption import of_containers, running_on

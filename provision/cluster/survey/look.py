@@ -13,7 +13,7 @@ from provision.access import snapshot
 from provision.access.agent_nodes import AgentNodes
 from provision.access.swarm import node_name
 from provision.access.view import ClusterView, Node
-from provision.agent.survey import stored
+from provision.agent.cluster.survey import stored
 from provision.cluster.cluster import Cluster, target
 from provision.cluster.survey import consul, docker, host_names, network, owner, system
 from provision.cluster.survey.answers import mounted_paths, read_node, with_users

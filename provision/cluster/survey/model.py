@@ -101,7 +101,7 @@ class NodeSurvey:
         schedule: the tasks of that swarm, and what decides where they can run.
         has_metrics: whether Prometheus has stored metrics on the node.
         owner, docker, consul, system, network: the answers of the files in
-            ``provision.agent.survey``.
+            ``provision.agent.cluster.survey``.
     """
 
     name: str

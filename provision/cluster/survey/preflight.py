@@ -9,7 +9,7 @@ from pathlib import Path
 
 from provision import grouping
 from provision.access.view import ClusterView, NoAnswer
-from provision.agent import kernel
+from provision.agent.system import kernel
 from provision.cluster.cluster import Cluster
 from provision.machines.driver import Progress
 from provision.machines.host import Diagnosis, kernel_features

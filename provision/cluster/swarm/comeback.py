@@ -13,7 +13,7 @@ from typing import Any
 
 from provision.access.swarm import Member, answering_manager, members, swarm_of, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.agent import restart as agent
+from provision.agent.cluster import restart as agent
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.placement import hold
 from provision.cluster.placement.updates import replace_tasks

@@ -1,7 +1,7 @@
 """Repair a swarm whose stored update of a service crashes every leader.
 
-``provision.agent.service_requests`` describes the cause. No leader lives long enough to accept
-another update, so the service is corrected in the managers' logs.
+``provision.agent.docker.service_requests`` describes the cause. No leader lives long enough to
+accept another update, so the service is corrected in the managers' logs.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from contextlib import suppress
 
 from provision.access import homes, units
 from provision.access.view import Node
-from provision.agent import health
+from provision.agent.cluster import health
 from provision.cluster.connections import node_ssh
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import raft_log, restart

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from provision.access.swarm import members, node_rows, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.agent import health
+from provision.agent.cluster import health
 from provision.cluster import journal
 from provision.cluster.operation import Operation
 from provision.cluster.survey.look import look_at_machines

@@ -11,9 +11,9 @@ from pathlib import Path
 from provision import hostport
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import TIMED_OUT, NoAnswer, Node
-from provision.agent import swarm_lock
+from provision.agent.cluster import swarm_lock
+from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.service_state import by_replica, is_job
-from provision.agent.engine_api import Engine, segment
 from provision.cluster import journal
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation

@@ -14,7 +14,7 @@ from typing import Any
 from provision.access import units
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import NoAnswer, Node
-from provision.agent import restart as agent
+from provision.agent.cluster import restart as agent
 from provision.agent.spec import FALSE_WORDS
 from provision.cluster.act import late_lock
 from provision.cluster.act.playbooks import run_playbooks

@@ -11,8 +11,8 @@ from provision import hostport
 from provision.access.homes import Homes, replicas
 from provision.access.swarm import members, swarm_of
 from provision.access.view import Node
-from provision.agent import raft_member
-from provision.agent.engine_api import segment
+from provision.agent.cluster import raft_member
+from provision.agent.docker.engine_api import segment
 from provision.cluster import journal
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
-from provision.agent import upgrades
+from provision.agent.cluster import upgrades
 from provision.cluster.act.playbooks import TASK_TIMEOUT
 from provision.cluster.act.steps import Action
 from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
@@ -219,12 +219,15 @@ def package_changes(operation: Operation, node: Node) -> list[PackageChange]:
 def call_apt(
     operation: Operation, node: Node, function: Callable[[dict[str, str]], str | None]
 ) -> str | None:
-    """Call a function of ``agent.upgrades``, which may take longer than ``view.call`` allows."""
+    """Call a function of the agent's ``upgrades``, with more time than ``view.call`` allows."""
     environment = {}
     with suppress(ProvisionError):  # Only playbooks can render a proxy that needs facts.
         proxies = setting(operation.cluster, node.name, "proxy_environment") or {}
         environment = {str(name): str(value) for name, value in proxies.items()}
-    request = {"function": "call", "arguments": ["upgrades", function.__name__, [environment]]}
+    request = {
+        "function": "call",
+        "arguments": ["cluster.upgrades", function.__name__, [environment]],
+    }
     try:
         output: str | None = operation.module(node, "probe", request, TASK_TIMEOUT).get("answer")
     except MachineError as error:

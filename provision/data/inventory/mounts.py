@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from provision.access import homes
-from provision.agent.data import STACK_FOLDERS
+from provision.agent.cluster.data import STACK_FOLDERS
+from provision.agent.cluster.survey.stored import ANONYMOUS, is_of_the_host, may_hold_data
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.survey.stored import ANONYMOUS, is_of_the_host, may_hold_data
 from provision.cluster.placement.rules import allowed
 from provision.data.contents import Item, Result, kind_of
 from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts, included_targets

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field, replace
 
 from provision.access import homes
 from provision.access.homes import Home
+from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.agent.docker.service_state import is_job
-from provision.agent.survey.stored import ANONYMOUS
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.cluster.placement import rules

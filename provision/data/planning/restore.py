@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from provision.access import homes
 from provision.access.homes import Home
-from provision.agent.data import STACK_FOLDERS
+from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.data.contents import Backup, Item, Result

@@ -12,8 +12,8 @@ from functools import partial
 
 from provision.access.homes import Home, Homes, constraint, label
 from provision.access.swarm import answering_manager
-from provision.agent import data
-from provision.agent.engine_api import Engine
+from provision.agent.cluster import data
+from provision.agent.docker.engine_api import Engine
 from provision.cluster import journal
 from provision.cluster.act.steps import Action
 from provision.cluster.data import archives

@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from provision.access.homes import Homes, has_home, replicas
+from provision.agent.docker.engine_api import segment
 from provision.agent.docker.service_state import assess
-from provision.agent.engine_api import segment
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.cluster.placement import pins

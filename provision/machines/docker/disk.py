@@ -18,7 +18,7 @@ MAX_BYTES = 64 * 1024 * 1024
 
 
 class ContainerDisk:
-    """Implement ``provision.agent.survey.stored.Disk`` with the archives of the host's Engine."""
+    """Implement ``agent.cluster.survey.stored.Disk`` with the archives of the host's Engine."""
 
     def __init__(self, container: Container) -> None:
         self._container = container

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from provision.agent import multipart
 from provision.agent.modules.uri import SPEC
 from provision.agent.task import ModuleFailed
+from provision.agent.web import multipart
 from provision.errors import TaskFailed
 from provision.runner.context import Action, TaskContext
 from provision.runner.files.lookup import find, read

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 from weakref import WeakValueDictionary
 
-from provision.agent.files import md5sum
+from provision.agent.filesystem.files import md5sum
 from provision.errors import Location
 from provision.runner.files.lookup import read
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from provision.access import homes
 from provision.access.swarm import container_of
-from provision.agent.survey.stored import ANONYMOUS
+from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.stacks.planning.plan import Plan
 from provision.stacks.planning.volumes import kept_volumes
 from provision.stacks.planning.writers import places, written

@@ -14,10 +14,10 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 
 from provision.access import homes
-from provision.agent.data import STACK_FOLDERS
+from provision.agent.cluster.data import STACK_FOLDERS
+from provision.agent.cluster.survey.stored import may_hold_data
 from provision.agent.docker.stack_parts import VERSION_LABEL
 from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
-from provision.agent.survey.stored import may_hold_data
 from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location

@@ -25,7 +25,7 @@ from provision.access.homes import (
     replicas,
     setting,
 )
-from provision.agent.data import STACK_FOLDERS
+from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.placement import rules
 from provision.cluster.placement.rules import allowed, at_home, candidates
 from provision.errors import UsageError

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator
 from itertools import count
 
 from provision.access import homes
+from provision.agent.cluster.survey.stored import may_hold_data
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.survey.stored import may_hold_data
 from provision.errors import UsageError
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.images import Images

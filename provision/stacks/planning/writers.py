@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from provision.access import homes
-from provision.agent.survey.stored import may_hold_data
+from provision.agent.cluster.survey.stored import may_hold_data
 from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
 from provision.stacks.planning.plan import Plan

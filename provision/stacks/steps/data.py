@@ -12,9 +12,9 @@ from typing import IO
 
 from provision.access.homes import Home, Homes, label
 from provision.access.view import ClusterView, Node
-from provision.agent.data import REMOVED, rename_volume
-from provision.agent.data_staging import create_folder
-from provision.agent.survey.stored import SERVICE_LABEL
+from provision.agent.cluster.data import REMOVED, rename_volume
+from provision.agent.cluster.data_staging import create_folder
+from provision.agent.cluster.survey.stored import SERVICE_LABEL
 from provision.cluster.data import archives
 from provision.cluster.placement.homes import marked, record
 from provision.cluster.placement.updates import set_labels

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from provision.agent.docker.engine_api import Engine, EngineError
 from provision.agent.docker.images import find_image, find_same
-from provision.agent.engine_api import Engine, EngineError
 from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.names import add_name, push_mark

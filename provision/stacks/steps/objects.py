@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from provision.agent.docker.engine_api import EngineError, segment
 from provision.agent.docker.stack_parts import Parts, remove_when_free
 from provision.agent.docker.stack_specs import spec_for_update
 from provision.agent.docker.swarm import update_object
-from provision.agent.engine_api import EngineError, segment
 from provision.cluster.survey.changes import Effect
 from provision.errors import TaskFailed
 from provision.stacks.nodes import Nodes

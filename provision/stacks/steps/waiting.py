@@ -11,10 +11,10 @@ from typing import Any
 from provision.access.swarm import container_of, node_name
 from provision.access.view import ClusterView
 from provision.agent.docker.convergence import Watch
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.stack import require_kept
 from provision.agent.docker.stack_parts import stack_objects
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.errors import TaskFailed
 from provision.stacks.image_lookup import resolve

@@ -71,7 +71,7 @@ def _fetch(address: str, options: dict[str, Any]) -> str:
     import urllib.error
     import urllib.request
 
-    from provision.agent.http_sending import Redirects
+    from provision.agent.web.http_sending import Redirects
 
     if not address.startswith(("http://", "https://", "ftp://", "file://")):
         raise TemplateError(f"'{address}' is not a URL")

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from provision.access import repairs
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, Node
-from provision.agent.survey.network import RULES, TABLE, lacks_rules
-from provision.agent.survey.owner import MARK
+from provision.agent.cluster.survey.network import RULES, TABLE, lacks_rules
+from provision.agent.cluster.survey.owner import MARK
 from provision.verify.checks.base import Check, check
 
 

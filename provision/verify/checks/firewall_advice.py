@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from provision import grouping
 from provision.access.ports import Port
 from provision.access.view import ClusterView, Finding, Node
-from provision.agent import service_ports
-from provision.agent.firewalls import find as find_firewalls
+from provision.agent.cluster import service_ports
+from provision.agent.cluster.firewalls import find as find_firewalls
 from provision.errors import ProvisionError
 from provision.verify.checks.paths import ESP, Link, Measurement
 

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from provision.access import repairs, snapshot
 from provision.access.swarm import answering_manager, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.agent import health
-from provision.agent.engine_api import segment
+from provision.agent.cluster import health
+from provision.agent.docker.engine_api import segment
 from provision.verify.checks.base import Check, check
 
 

@@ -16,7 +16,7 @@ from typing import Any
 
 from provision.access.ports import SWARM, SWARM_GOSSIP, Port, cluster_ports
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.agent import network_probe
+from provision.agent.cluster import network_probe
 from provision.verify.checks.peers import peers
 
 ESP = Port(0, "esp", "encrypted overlay networks", "swarm")

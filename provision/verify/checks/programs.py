@@ -13,7 +13,7 @@ from provision.access.repairs import Repair
 from provision.access.snapshot import NodeState
 from provision.access.swarm import members
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.agent.start_files import OUTSIDE_CAUSE, blames_log
+from provision.agent.cluster.start_files import OUTSIDE_CAUSE, blames_log
 from provision.terminal import quantity
 from provision.verify.checks import consul_api, deliberate
 from provision.verify.checks.base import Check, check

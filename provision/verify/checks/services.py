@@ -11,6 +11,8 @@ from dataclasses import replace
 from provision.access import homes, repairs, task_history
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView, Finding, NoAnswer
+from provision.agent.cluster.health import engine_start
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.service_state import (
     Health,
     Row,
@@ -23,8 +25,6 @@ from provision.agent.docker.service_state import (
     restart_delay,
 )
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.engine_api import Engine
-from provision.agent.health import engine_start
 from provision.verify.checks.base import Check, check
 from provision.verify.checks.swarm import LABEL
 

@@ -23,7 +23,7 @@ from provision.access.swarm import (
 )
 from provision.access.task_history import seconds
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
-from provision.agent.engine_api import segment
+from provision.agent.docker.engine_api import segment
 from provision.verify.checks.base import Check, check
 
 LABEL = "provision.probe"

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from provision.access.swarm import answering_manager, members, name_of_host
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.agent.engine_api import segment
+from provision.agent.docker.engine_api import segment
 from provision.verify.checks.peers import peers
 from provision.verify.checks.swarm import LABEL, SERVICES
 

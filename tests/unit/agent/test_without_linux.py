@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.agent import process, safe_path
+from provision.agent import process
 from provision.agent.facts import distribution
+from provision.agent.filesystem import safe_path
 from provision.agent.task import ModuleFailed
 
 PYTHON = [sys.executable, "-P", str(Path(__file__).with_name("without_linux.py"))]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.agent.survey import network
+from provision.agent.cluster.survey import network
 from provision.cluster.act import port_restriction
 from provision.cluster.act.port_restriction import Rules
 from provision.cluster.project.project_file import read_project_file

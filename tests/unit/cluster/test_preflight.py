@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.agent import kernel
+from provision.agent.system import kernel
 from provision.cluster.survey import preflight
 from provision.machines.store import ClusterStore
 from provision.verify.checks.base import Answer, ClusterView, Node

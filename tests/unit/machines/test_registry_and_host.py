@@ -13,7 +13,7 @@ import docker
 import pytest
 from docker.errors import APIError
 
-from provision.agent import kernel
+from provision.agent.system import kernel
 from provision.errors import MachineError, UsageError
 from provision.machines import host, registry
 from provision.machines.docker.engine import Engine, docker_errors, start_hint, unsupported_reason

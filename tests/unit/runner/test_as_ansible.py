@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from provision.agent import aptget
+from provision.agent.packages import aptget
 from provision.agent.task import ModuleTask
 from tests import forked
 

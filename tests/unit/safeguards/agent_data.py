@@ -1,6 +1,6 @@
-"""Simulate the parts of ``provision.agent.data`` that need a real node."""
+"""Simulate the parts of ``provision.agent.cluster.data`` that need a real node."""
 
-from provision.agent import data
+from provision.agent.cluster import data
 
 
 def existing(lab, machine, paths):

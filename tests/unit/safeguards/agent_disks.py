@@ -1,6 +1,6 @@
-"""``provision.agent.disks`` on a simulated machine."""
+"""``provision.agent.cluster.disks`` on a simulated machine."""
 
-from provision.agent import disks
+from provision.agent.cluster import disks
 
 
 def free_space(lab, machine, paths):

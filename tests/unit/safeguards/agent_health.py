@@ -1,4 +1,4 @@
-"""Simulate ``provision.agent.health``."""
+"""Simulate ``provision.agent.cluster.health``."""
 
 
 def has_fatal_update(lab, machine):

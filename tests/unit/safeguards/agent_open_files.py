@@ -1,4 +1,4 @@
-"""Simulate ``provision.agent.open_files``. Containers hold files open, as databases do."""
+"""Simulate ``provision.agent.cluster.open_files``. Containers hold files open, as databases do."""
 
 
 def held(lab, machine, container, targets):

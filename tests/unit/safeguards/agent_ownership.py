@@ -2,7 +2,7 @@
 
 from unittest.mock import patch
 
-from provision.agent import ownership
+from provision.agent.cluster import ownership
 
 
 def write_mark(lab, machine, text):

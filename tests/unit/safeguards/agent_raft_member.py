@@ -1,4 +1,4 @@
-"""Simulate ``provision.agent.raft_member``."""
+"""Simulate ``provision.agent.cluster.raft_member``."""
 
 
 def join(lab, machine, certificates, address):

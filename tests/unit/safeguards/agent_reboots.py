@@ -1,6 +1,6 @@
 """Read the need for a reboot from a simulated machine's files."""
 
-from provision.agent import reboots
+from provision.agent.cluster import reboots
 
 
 def reason(lab, machine):

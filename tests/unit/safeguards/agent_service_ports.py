@@ -1,4 +1,4 @@
-"""Simulate ``provision.agent.service_ports``."""
+"""Simulate ``provision.agent.cluster.service_ports``."""
 
 
 def closed(lab, machine, containers, published, address):

@@ -2,10 +2,10 @@
 
 import json
 
-from provision.agent import reboots
-from provision.agent.engine_api import EngineError
-from provision.agent.survey import engine
-from provision.agent.survey.owner import MARK
+from provision.agent.cluster import reboots
+from provision.agent.cluster.survey import engine
+from provision.agent.cluster.survey.owner import MARK
+from provision.agent.docker.engine_api import EngineError
 from provision.errors import MachineError
 
 

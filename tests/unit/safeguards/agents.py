@@ -16,8 +16,9 @@ from importlib import import_module
 from types import SimpleNamespace
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from provision.agent import data, data_packing, data_staging, probe, restart
-from provision.agent.engine_api import EngineError
+from provision.agent import probe
+from provision.agent.cluster import data, data_packing, data_staging, restart
+from provision.agent.docker.engine_api import EngineError
 from provision.agent.modules import docker_node
 from provision.cluster.connections.node_ssh import ProgramFailed
 from provision.errors import MachineError, Unreachable
@@ -128,6 +129,7 @@ class Agents:
     def _probe(self, machine, name, arguments):
         """Run a call of the agent. ``agent_MODULE.py`` beside this file simulates a module."""
         module, function, values = arguments if name == "call" else (name, None, None)
+        module = module.removeprefix("cluster.")
         with suppress(ModuleNotFoundError):
             stand_ins = import_module(f"tests.unit.safeguards.agent_{module.replace('.', '_')}")
             if hasattr(stand_ins, function or "-"):

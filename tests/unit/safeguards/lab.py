@@ -17,7 +17,7 @@ from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from dataclasses import replace
 from pathlib import Path
 
-from provision.agent.survey.owner import MARK
+from provision.agent.cluster.survey.owner import MARK
 from provision.cli.app import run
 from provision.cluster import ownership
 from provision.cluster.cluster import Cluster

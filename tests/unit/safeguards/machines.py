@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from contextlib import contextmanager
 
-from provision.agent.data import STACK_FOLDERS
+from provision.agent.cluster.data import STACK_FOLDERS
 from tests.unit.cluster.swarm.test_backup import certificate
 from tests.unit.safeguards.containers import Container
 from tests.unit.safeguards.images import digest_of, image_id, volumes_of

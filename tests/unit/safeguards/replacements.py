@@ -14,8 +14,8 @@ from types import SimpleNamespace
 import pytest
 
 from provision.access.view import Finding
-from provision.agent import data
-from provision.agent.engine_api import Engine, EngineError, query_string
+from provision.agent.cluster import data
+from provision.agent.docker.engine_api import Engine, EngineError, query_string
 from provision.cluster.cluster import Cluster
 from provision.cluster.planning.dry_run import _Results
 from provision.cluster.swarm.restart import NEEDS_RESTART, Outdated
@@ -87,21 +87,21 @@ def replace_outside(lab, patch):
         ),
         "stacks.observe.overlay_mtu": lambda *_: None,
         "stacks.observe.lacking_features": lambda *_: {},
-        "agent.engine_api.Engine.fetch": fetch,
-        "agent.engine_api.Engine.open": no_stream,
-        "agent.survey.engine.is_running": lambda: True,
-        "agent.restart.RECORD": None,
-        "agent.data.FOLDER_MARKS": None,
-        "agent.data._engine": engine_request,
-        "agent.data.locate": lambda source: locate(
+        "agent.docker.engine_api.Engine.fetch": fetch,
+        "agent.docker.engine_api.Engine.open": no_stream,
+        "agent.cluster.survey.engine.is_running": lambda: True,
+        "agent.cluster.restart.RECORD": None,
+        "agent.cluster.data.FOLDER_MARKS": None,
+        "agent.cluster.data._engine": engine_request,
+        "agent.cluster.data.locate": lambda source: locate(
             str(agents.current.path(source)) if source[0] == "/" else source
         ),
-        "agent.data.sys": agents.streams,
-        "agent.data_packing.sys": agents.streams,
-        "agent.data_staging.sys": agents.streams,
-        "agent.data_packing._RETRY_SECONDS": (0,),
+        "agent.cluster.data.sys": agents.streams,
+        "agent.cluster.data_packing.sys": agents.streams,
+        "agent.cluster.data_staging.sys": agents.streams,
+        "agent.cluster.data_packing._RETRY_SECONDS": (0,),
         **{
-            f"agent.{module}.subprocess": SimpleNamespace(
+            f"agent.cluster.{module}.subprocess": SimpleNamespace(
                 **vars(subprocess) | {"run": agents.run_program, "Popen": agents.start_program}
             )
             for module in ("data", "data_packing", "data_extraction", "data_staging")

@@ -6,8 +6,8 @@ import json
 import secrets
 from datetime import UTC, datetime
 
+from provision.agent.docker.engine_api import EngineError
 from provision.agent.docker.service_state import is_current, is_job
-from provision.agent.engine_api import EngineError
 from provision.cluster.survey.answers import meets
 
 KINDS = ("nodes", "services", "tasks", "configs", "secrets", "networks")

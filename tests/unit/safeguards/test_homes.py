@@ -88,7 +88,7 @@ def test_new_data_goes_only_to_nodes_that_can_run_it(lab):
 def test_copies_with_other_names_or_too_large_to_compare_count_as_different(
     lab, monkeypatch, name, limit
 ):
-    monkeypatch.setattr("provision.agent.data._DIGEST_BYTES", limit)
+    monkeypatch.setattr("provision.agent.cluster.data._DIGEST_BYTES", limit)
     lab[1].write(lab[1].path("data") / "file", "text")
     lab[2].write(lab[2].path("data") / name, "text")
     lab.refuse(lab.compose(db=DB), "several nodes have data")

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from provision.agent.survey.stored import SERVICE_LABEL
+from provision.agent.cluster.survey.stored import SERVICE_LABEL
 from provision.cluster.data import archives
 from tests.unit.safeguards.lab import DB
 

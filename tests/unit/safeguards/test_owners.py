@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from provision.agent.survey.owner import MARK
+from provision.agent.cluster.survey.owner import MARK
 from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.gate.caller import Caller, calling

@@ -5,8 +5,8 @@ from itertools import groupby
 
 import pytest
 
-from provision.agent.engine_api import Engine
-from provision.agent.swarm_lock import PREFIX
+from provision.agent.cluster.swarm_lock import PREFIX
+from provision.agent.docker.engine_api import Engine
 from provision.cluster import journal
 from provision.cluster.credentials import consul_tls
 from provision.cluster.drills import run as drills

@@ -2,7 +2,7 @@
 
 import pytest
 
-from provision.agent.engine_api import EngineError
+from provision.agent.docker.engine_api import EngineError
 from provision.cluster.images.availability import Fault, classify
 from tests.unit.safeguards.images import digest_of
 

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from provision.agent.data import TAR
+from provision.agent.cluster.data import TAR
 from provision.cluster.connections import node_ssh
 from provision.cluster.data import archives, cargo
 from tests.unit.safeguards.lab import DB

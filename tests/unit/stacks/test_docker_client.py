@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import docker_tls
 from provision.machines.driver import Endpoint

@@ -6,7 +6,7 @@ import pytest
 from provision.cluster.workloads import rollback, stacks, versions
 
 from provision.agent.docker import convergence, task_ends
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.cli import deployed
 from provision.cluster.cluster import Cluster
 from provision.errors import TaskFailed

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from provision.access.view import ClusterView
-from provision.agent import deliberate as agent
+from provision.agent.cluster import deliberate as agent
 from provision.cluster.commands import repair
 from provision.errors import MachineError
 from provision.verify import remedies

@@ -10,8 +10,9 @@ import pytest
 from provision.access import snapshot
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import CONNECTION_REFUSED, TIMED_OUT, Answer, ClusterView, Node
-from provision.agent import deliberate, health, probe, reboots, start_files
-from provision.agent.survey import programs as agent
+from provision.agent import probe
+from provision.agent.cluster import deliberate, health, reboots, start_files
+from provision.agent.cluster.survey import programs as agent
 from provision.cluster.commands.status import NodeStatus, ask_nodes
 from provision.verify.checks import formation, programs, swarm, versions
 from tests.unit.fake_nodes import FakeNodes

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.agent.survey.owner import MARK
+from provision.agent.cluster.survey.owner import MARK
 from provision.machines.driver import ENGINE_PORT
 from tests.data_keepers import create_writer, lines_written, run_writer, writer_node
 from tests.integration.cluster.conftest import CommandLine

@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from provision.agent import kernel
+from provision.agent.system import kernel
 from provision.resources import resource
 from tests.contract.cluster_outputs import MONITORING
 from tests.contract.promises import assert_outputs_kept

@@ -21,7 +21,7 @@ from typing import Any
 import pytest
 import yaml
 
-from provision.agent import kernel
+from provision.agent.system import kernel
 from tests.integration.cluster.conftest import CommandLine
 from tests.waiting import eventually
 

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from provision.agent import kernel
 from provision.agent.docker.convergence import Watch
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.system import kernel
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import manager_of
 from provision.old_names import stacks

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of, find_image
-from provision.agent.engine_api import Engine
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_of

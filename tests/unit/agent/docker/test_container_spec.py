@@ -4,7 +4,7 @@ import pytest
 
 from provision.agent.docker.api_versions import CONTAINER, SERVICE, require_support
 from provision.agent.docker.container_spec import body, differences, ports
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.agent.modules import docker_container
 from provision.agent.task import ModuleFailed, ModuleTask
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.agent.engine_api import Engine, EngineError, EngineSilent, segment
+from provision.agent.docker.engine_api import Engine, EngineError, EngineSilent, segment
 from provision.agent.task import ModuleFailed
-from provision.agent.tls import Tls, client_context
+from provision.agent.web.tls import Tls, client_context
 
 from .fake_engine import FakeEngine
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from provision.agent.docker.build import build
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import DOCKER_HUB, Credentials
-from provision.agent.engine_api import Engine
 from provision.agent.modules import docker_image
 from provision.agent.task import ModuleFailed, ModuleTask
 from tests.unit.agent.docker.fake_engine import FakeEngine

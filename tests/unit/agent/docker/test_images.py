@@ -7,8 +7,8 @@ import json
 
 import pytest
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import load
-from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from tests.unit.agent.docker.fake_engine import FakeEngine
 

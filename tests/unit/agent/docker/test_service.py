@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import Credentials, login_header
 from provision.agent.docker.service import Desired, with_digest
-from provision.agent.engine_api import Engine
 from provision.agent.modules import docker_swarm_service
 from provision.agent.task import ModuleFailed, ModuleTask
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from provision.agent.docker import convergence
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import Credentials
 from provision.agent.docker.stack import StackChange
-from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleFailed, ModuleTask
 from tests.unit.agent.docker.fake_engine import FakeEngine

@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from provision.agent.docker import networks
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.swarm import (
     Membership,
     authority_digest,
@@ -20,7 +21,6 @@ from provision.agent.docker.swarm import (
     update_object,
 )
 from provision.agent.docker.swarm_spec import differences, other_swarm, with_settings
-from provision.agent.engine_api import Engine
 from provision.agent.modules import docker_network, docker_node, docker_swarm
 from provision.agent.task import ModuleFailed
 

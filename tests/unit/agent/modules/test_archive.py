@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from provision.agent import archives
+from provision.agent.filesystem import archives
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from provision.agent import permissions, selinux
+from provision.agent.filesystem import permissions, selinux
 from provision.agent.task import ModuleFailed
 
 

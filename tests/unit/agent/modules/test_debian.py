@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.agent import aptget, dpkg
+from provision.agent.packages import aptget, dpkg
 from provision.agent.task import Completed, ModuleFailed
 
 STATUS = """Package: tar

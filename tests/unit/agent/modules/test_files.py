@@ -17,7 +17,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provision.agent import modes, safe_path
+from provision.agent.filesystem import modes, safe_path
 from provision.agent.task import ModuleFailed
 
 

@@ -15,9 +15,9 @@ from typing import Any
 
 import pytest
 
-from provision.agent.http_sending import Passwords, Redirects
 from provision.agent.modules import get_url
 from provision.agent.task import ModuleTask
+from provision.agent.web.http_sending import Passwords, Redirects
 from tests.waiting import replace_clock
 
 SUM = hashlib.sha256(b"payload").hexdigest()
@@ -221,7 +221,7 @@ def test_requests_and_downloads_report_their_progress(
 ) -> None:
     updates: list[str] = []
     clock = iter(range(100, 10_000, 2))  # the clock advances by two seconds per call
-    replace_clock(monkeypatch, "provision.agent.http", monotonic=lambda: next(clock))
+    replace_clock(monkeypatch, "provision.agent.web.http", monotonic=lambda: next(clock))
     args = get_url.SPEC.validate(
         {"url": server.replace("//", "//me:secret@") + "/file.bin", "dest": str(tmp_path / "x")},
         on_node=True,

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provision.agent import editing, ini_document
+from provision.agent.filesystem import editing, ini_document
 
 TEXT = "top = 1\n[a]\n# x = 0\nx = 1\n\n[b]\n;y = 2\nm = 1\nm = 2\n"
 STYLE = ini_document.Style(tight=False, lenient=False)

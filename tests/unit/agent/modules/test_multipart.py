@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from provision.agent import multipart
 from provision.agent.task import ModuleFailed
+from provision.agent.web import multipart
 
 
 def test_a_server_can_decode_the_form() -> None:

@@ -7,8 +7,10 @@ from typing import Any
 
 import pytest
 
-from provision.agent import apt_plan, selinux, systemd
+from provision.agent.filesystem import selinux
 from provision.agent.modules import apt, apt_repository
+from provision.agent.packages import apt_plan
+from provision.agent.system import systemd
 from provision.agent.task import Completed, ModuleTask
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.agent import safe_path
+from provision.agent.filesystem import safe_path
 from tests.unit.agent.modules.conftest import Call
 from tests.unit.agent.modules.test_unarchive import GOOD, tar
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.cli.deprecated.changes import update
 from provision.cli.deprecated.update_options import apply_settings
 from provision.errors import UsageError

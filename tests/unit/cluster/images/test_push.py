@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.cluster.connections import engines
 from provision.cluster.images import push as pushing
 from provision.cluster.images import source as sources

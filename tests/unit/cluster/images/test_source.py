@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from provision.agent.engine_api import Engine
+from provision.agent.docker.engine_api import Engine
 from provision.cluster.images.source import ImageSource
 from provision.errors import TaskFailed
 

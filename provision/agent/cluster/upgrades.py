@@ -1,0 +1,99 @@
+"""List and install the updates of a node's packages.
+
+Docker and Consul keep their versions through pins that only these runs of apt read. Unlike holds,
+they cannot stay in effect after a kill.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import subprocess
+import tempfile
+from contextlib import suppress
+from typing import Any, Dict, Optional, Tuple
+
+from provision.agent.cluster.restart import write_file
+from provision.agent.packages import aptget, dpkg
+from provision.agent.task import Completed, ModuleFailed, ModuleTask
+
+ENGINE_PACKAGES = ("docker.io", "docker-ce")
+"""The names of the Engine's package from Debian and from Docker."""
+
+PREFERENCES = "/run/provision-upgrade.pref"
+"""It is never removed, because an apt that waits for its lock has not read it yet."""
+
+_DOCKER = (*ENGINE_PACKAGES, "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc")
+_KEPT = " ".join((*_DOCKER, "moby-*", "consul", "consul-enterprise"))
+_PINS = (
+    f"Package: {_KEPT}\nPin: release a=now\nPin-Priority: 1001\n\n"
+    f"Package: {_KEPT}\nPin: version *\nPin-Priority: -1\n\n"
+)
+_UPGRADE = ["upgrade", "--with-new-pkgs", "--fix-broken", "--no-remove"]
+_ARGS = {"lock_timeout": aptget.LOCK_TIMEOUT}
+
+
+def simulate_engine(environment: Dict[str, str]) -> Optional[str]:
+    """Return apt's simulation of an upgrade of Docker, or None if that is not from a package."""
+    task = ModuleTask(_ARGS, env=environment)
+    aptget.run(task, ["update"], aptget.LOCK_TIMEOUT)
+    # After a killed upgrade, a package may be only unpacked.
+    known = filter(None, map(dpkg.packages().find, _DOCKER))
+    installed = [p.name for p in known if not p.status.endswith(("config-files", "not-installed"))]
+    if not set(installed) & set(ENGINE_PACKAGES):
+        return None
+    words = ["install", "--simulate", "--only-upgrade", "--no-install-recommends", *installed]
+    return aptget.run(task, words, aptget.LOCK_TIMEOUT, ("--allow-change-held-packages",)).stdout
+
+
+def simulate_system(environment: Dict[str, str]) -> Optional[str]:
+    """Update the package lists, and return apt's simulation of ``install``; None without apt."""
+    if not shutil.which("apt-get"):
+        return None
+    task = ModuleTask(_ARGS, env=environment)
+    aptget.update(task, retries=1, max_delay=1, lock_timeout=aptget.LOCK_TIMEOUT)
+    return aptget.run(task, [*_UPGRADE, "--simulate"], aptget.LOCK_TIMEOUT, _options()).stdout
+
+
+def install(environment: Dict[str, str]) -> None:
+    """Install all updates that remove nothing. Edited configuration files stay."""
+    # needrestart would restart Docker and Consul after an update of one of their libraries.
+    environment = dict(environment, NEEDRESTART_SUSPEND="1", NEEDRESTART_MODE="l")
+    aptget.run(_DetachedTask(_ARGS, env=environment), _UPGRADE, aptget.LOCK_TIMEOUT, _options())
+
+
+def _options() -> Tuple[str, ...]:
+    """Put the pins before the node's own, because the first match counts. Return apt's options."""
+    query = ["apt-config", "shell", "file", "Dir::Etc::Preferences/f"]
+    path = shlex.split(ModuleTask({}).run(query, must_succeed=True).stdout)[0].partition("=")[2]
+    own_pins = ""
+    with suppress(FileNotFoundError), open(path, encoding="utf-8", errors="replace") as file:
+        own_pins = file.read()
+    write_file(PREFERENCES, _PINS + own_pins)
+    return (
+        *("-o", "Dir::Etc::Preferences=" + PREFERENCES),
+        *("-o", "Dpkg::Options::=--force-confdef", "-o", "Dpkg::Options::=--force-confold"),
+    )
+
+
+class _DetachedTask(ModuleTask):
+    """Runs programs that outlive the agent, so that a lost connection does not interrupt dpkg."""
+
+    def run(self, command: Any, *_: Any, **options: Any) -> Completed:
+        # The agent kills its descendants when it ends. This shell's child is not one for long.
+        shell = ["sh", "-c", '{ "$@" >&2; echo $?; } &', "sh", *command]
+        with tempfile.TemporaryFile() as log:
+            status = subprocess.run(
+                shell,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                env={**os.environ, **self.env, **options["env"]},
+                start_new_session=True,
+                check=False,
+            ).stdout
+            if not status:
+                raise ModuleFailed(f"{command[0]} was killed")
+            log.seek(0)
+            return Completed(int(status), "", log.read().decode(errors="replace"))

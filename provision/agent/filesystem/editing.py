@@ -1,0 +1,146 @@
+"""Shared parts of the modules that edit text files: parameters, reading and writing."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import Any, Dict, List, Match, Optional, Pattern
+
+from provision.agent.filesystem import files, permissions, safe_path
+from provision.agent.spec import Param
+from provision.agent.task import ModuleTask
+
+PARAMS = (
+    Param("path", "The file.", type="path", required=True, aliases=("dest", "destfile", "name")),
+    files.BACKUP,
+    files.VALIDATE,
+    *permissions.PARAMS,
+    files.UNSAFE_WRITES,
+)
+
+RETURNS = (
+    ("msg", "a description of the change"),
+    ("backup_file", "the backup of the previous file, if requested"),
+)
+
+
+class Expression:
+    """A regular expression from a parameter. As in Ansible, it matches bytes, not characters.
+
+    Raises:
+        ModuleFailed: the parameter is not a regular expression.
+    """
+
+    def __init__(self, task: ModuleTask, name: str) -> None:
+        self._pattern: Pattern[Any]
+        try:
+            try:
+                self._pattern = re.compile(to_bytes(task.args[name]))
+            except re.error:  # (?u) and \u00e9 exist only for characters
+                self._pattern = re.compile(task.args[name])
+        except re.error as error:
+            raise task.fail(f"{name} is not a regular expression: {error}") from None
+        self.is_multiline = bool(self._pattern.flags & re.MULTILINE)
+
+    def search(self, text: str) -> Optional[Match[Any]]:
+        return self._pattern.search(self._convert(text))
+
+    def expand(self, text: str, template: str) -> str:
+        """Return the template with the groups of the match in ``text``."""
+        match = self.search(text)
+        expanded = match.expand(self._convert(template)) if match else template
+        return expanded if isinstance(expanded, str) else to_text(expanded)
+
+    def line_number(self, text: str, at_end: bool) -> Optional[int]:
+        """Return the index of the line in which the first match begins or ends."""
+        match = self.search(text)
+        if not match:
+            return None
+        return int(match.string.count(self._convert("\n"), 0, match.span()[at_end]))
+
+    def _convert(self, text: str) -> Any:
+        return text if isinstance(self._pattern.pattern, str) else to_bytes(text)
+
+
+def to_text(content: bytes) -> str:
+    """Decode UTF-8, and escape other bytes so that `to_bytes` restores them."""
+    return content.decode("utf-8", "surrogateescape")
+
+
+def to_bytes(text: str) -> bytes:
+    return text.encode("utf-8", "surrogateescape")
+
+
+def load(task: ModuleTask, create: bool) -> Optional[str]:
+    """Return the file's text with undecodable bytes escaped, or None if it is missing.
+
+    Raises:
+        ModuleFailed: the path is a directory, or the file is missing without ``create``.
+    """
+    path = task.args["path"]
+    if os.path.isdir(path):
+        raise task.fail(f"Path {path} is a directory !", rc=256)
+    if not os.path.exists(path):
+        if not create and not task.accepts_missing:
+            raise task.fail(f"Path {path} does not exist !", rc=257)
+        return None
+    return to_text(files.read_bytes(path))
+
+
+def lines_of(text: str) -> List[str]:
+    """Return the lines with their line ends. Only a newline ends a line, unlike in splitlines."""
+    return re.findall(r"[^\n]*\n|[^\n]+", text)
+
+
+def split_at_any_line_end(text: str) -> List[str]:
+    """Return the lines with their line ends. A lone carriage return ends a line, too."""
+    return [to_text(line) for line in to_bytes(text).splitlines(keepends=True)]
+
+
+def finish(
+    task: ModuleTask, before: Optional[str], after: Optional[str], msg: str, follow: bool = True
+) -> Dict[str, Any]:
+    """Write the edited text if it differs, then apply mode and owner.
+
+    Parameters:
+        before: the text that ``load`` returned.
+        after: the new text, or None if there is nothing to write.
+        follow: write to the target of a link, instead of replacing the link.
+    """
+    args = task.args
+    path = safe_path.resolve(args["path"])
+    changed = after is not None and before != after
+    result: Dict[str, Any] = {"changed": changed, "msg": msg if changed else ""}
+    old, new = (None if text is None else to_bytes(text) for text in (before, after))
+    if task.diff:
+        name = args["path"] + " (content)"
+        result["diff"] = [files.content_diff(name, old, new if changed else old)]
+    if changed and new is not None and not task.check:
+        destination = path if follow or not os.path.islink(args["path"]) else args["path"]
+        change = permissions.present(path, args)
+        if before is None:
+            _make_folder(task, os.path.dirname(destination) or ".")
+        elif args["backup"]:
+            result["backup_file"] = files.backup(path if args.get("follow") else args["path"])
+        permissions.replace(destination, new, args, files.validator(task, args.get("validate")))
+    elif os.path.exists(path):
+        change = permissions.apply(path, args, task.check)
+    else:
+        return result
+    if change.changed:
+        attributes_message = "ownership, perms or SE linux context changed"
+        result.update(
+            changed=True, msg=" and ".join(filter(None, [result["msg"], attributes_message]))
+        )
+        if task.diff:
+            result["diff"].append(permissions.diff(args["path"] + " (file attributes)", change))
+    return result
+
+
+def _make_folder(task: ModuleTask, folder: str) -> None:
+    """Create the file's folder. ``owner`` and ``group`` apply only to the file."""
+    try:
+        if not os.path.isdir(folder):
+            safe_path.make_directories(folder)
+    except OSError as error:
+        raise task.fail(f"cannot create the directory {folder}: {error.strerror}") from None

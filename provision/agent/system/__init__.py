@@ -1,0 +1,1 @@
+"""Read and change the node's accounts and systemd units, and ask what its kernel supports."""

@@ -1,0 +1,1 @@
+"""Send HTTP requests for modules, with their TLS options, redirects and forms."""
