@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import copy
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
 
 from provision.access import homes
-from provision.access.homes import Home, Homes, find_copies
+from provision.access.homes import Copy, Home, Homes, find_copies
 from provision.access.view import Node
 from provision.agent.cluster.data_staging import create_folder
 from provision.agent.docker.convergence import STABLE_SECONDS
@@ -22,7 +24,7 @@ from provision.cluster.swarm import restore as swarm_restore
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, latest_error
 from provision.cluster.swarm.recovery_steps import LeadAlone, PinToData
 from provision.cluster.swarm.restore_steps import EndRestore
-from provision.data.contents import Backup
+from provision.data.contents import Backup, Part, Result
 from provision.data.observe import observe, observe_swarm
 from provision.data.planning.placement import data_effect
 from provision.data.snapshot import Snapshot
@@ -35,103 +37,165 @@ from provision.stacks.specs import Row, Spec
 from provision.terminal import clean
 from provision.waiting import attempts
 
-_HOST_NAME = re.compile(r"(\s*node\.hostname\s*[=!]=\s*)(\S+)\s*")
+_HOST_CONSTRAINT = re.compile(r"(?P<comparison>\s*node\.hostname\s*[=!]=\s*)(?P<host>\S+)\s*")
 
 
 class Workloads:
-    """The services of a backup. ``names`` maps its nodes to their successors."""
+    """The services of a backup. A rebuild calls ``restore``, ``restore_swarm`` and ``start``.
+
+    Parameters:
+        old: the declaration of the cluster that was saved.
+        names: maps each of its nodes to its successor, the new node that takes its place.
+    """
 
     def __init__(self, backup: Backup, old: Declaration, names: Mapping[str, str]) -> None:
-        self._backup, self._manifest, self._old, self._names = backup, backup.manifest, old, names
+        self._backup = backup
+        self._manifest = backup.manifest
+        self._old_declaration = old
+        self._successors = names
 
     def effects(self, existing: Collection[str]) -> Iterator[Effect]:
+        """Yield the volumes and paths that the rebuild renames on the nodes that already exist."""
         for part in self._backup.parts("data"):
-            if (node := self._names[part.node]) in existing:
-                for source in (source for source in part.paths if source not in part.read_only):
+            node = self._successors[part.node]
+            if node not in existing:
+                continue
+            for source in part.paths:
+                if source not in part.read_only:
                     yield data_effect("keep", source, node, "renamed, if it has files")
 
     def restore(self, operation: SwarmOperation) -> None:
         """Put the data and the images on the nodes, which are in no swarm yet."""
-        backup, names, parts = self._backup, self._names, self._backup.parts("data")
-        present = find_copies(operation.view, {s for part in parts for s in part.read_only})
+        self._unpack_data(operation)
+        self._create_unsaved_folders(operation)
+        self._load_images(operation)
+        self._journal_homes_and_labels(operation)
+
+    def _unpack_data(self, operation: SwarmOperation) -> None:
+        """Put each node's data on its successor, except read-only mounts that it already has."""
+        parts = self._backup.parts("data")
+        read_only_sources = set[str]()
         for part in parts:
-            node = names[part.node]
+            read_only_sources.update(part.read_only)
+        copies = find_copies(operation.view, read_only_sources)
+        for part in parts:
+            node = self._successors[part.node]
             # A new machine may have its own, newer certificates.
-            own = [s for s, c in present.get(node, {}).items() if not (c.is_empty and c.is_local)]
-            for source in (own := [source for source in own if source in part.read_only]):
+            kept_sources = _present_read_only(part, copies.get(node, {}))
+            for source in kept_sources:
                 operation.progress(clean(f"note: {node} keeps its own {source}"))
-            if sources := [source for source in part.paths if source not in own]:
-                Unpack(backup, part, node, sources).run(operation)
+            sources = [source for source in part.paths if source not in kept_sources]
+            if sources:
+                Unpack(self._backup, part, node, sources).run(operation)
                 Switch(node, sources).run(operation)
-        for old, folders in self._manifest.get("folders", {}).items():
+
+    def _create_unsaved_folders(self, operation: SwarmOperation) -> None:
+        """Create the folders of disposable data and logs, without which services cannot start."""
+        for old_node, folders in self._manifest.get("folders", {}).items():
             for path, owner in folders.items():
-                target = operation.cluster.node(names[old])
-                operation.view.call(
-                    target, create_folder, path, False, owner, action=f"create {path}"
-                )
-        for part in backup.parts("images"):
-            # A worker's images stay on its successor, because workers are not trusted.
-            is_trusted = self._old.node(part.node).is_manager
-            for node in operation.cluster.endpoints if is_trusted else [names[part.node]]:
-                LoadImages(backup, part, node).run(operation)
-        # The swarm gets the homes and the labels as soon as it runs.
-        new = [Home(s, names[p.node], "", data) for p in parts for s, data in p.homes.items()]
-        SetHomes(new, {}).run(operation)
-        labels = self._manifest["labels"]
-        returning.save_labels(operation, {new: labels.get(old, {}) for old, new in names.items()})
+                node = operation.cluster.node(self._successors[old_node])
+                is_unpacked = False
+                action = f"create {path}"
+                operation.view.call(node, create_folder, path, is_unpacked, owner, action=action)
+
+    def _load_images(self, operation: SwarmOperation) -> None:
+        """Load a manager's images on all nodes, and a worker's only on its successor."""
+        for part in self._backup.parts("images"):
+            if self._old_declaration.node(part.node).is_manager:
+                nodes = list(operation.cluster.endpoints)
+            else:  # Workers are not trusted.
+                nodes = [self._successors[part.node]]
+            for node in nodes:
+                LoadImages(self._backup, part, node).run(operation)
+
+    def _journal_homes_and_labels(self, operation: SwarmOperation) -> None:
+        """Put the homes and the node labels into the journal, for when the swarm runs."""
+        new_homes = []
+        for part in self._backup.parts("data"):
+            for service, data in part.homes.items():
+                new_homes.append(Home(service, self._successors[part.node], token="", data=data))
+        SetHomes(new_homes, labels={}).run(operation)
+        old_labels = self._manifest["labels"]
+        new_labels = {new: old_labels.get(old, {}) for old, new in self._successors.items()}
+        returning.save_labels(operation, new_labels)
 
     def restore_swarm(
         self, operation: SwarmOperation, archive: bytes, manager: Node | None
     ) -> None:
-        """Plan and run these steps now, because the machines did not exist at the approval."""
-        is_pinned = False
+        """Run the steps of `swarm restore`, and adapt the services to the new nodes in between.
+
+        These steps are planned only now, because the machines did not exist at the approval.
+        """
+        are_replicas_pinned = False
         for step in swarm_restore.plan_restore(operation, archive, manager):
-            if isinstance(step, EndRestore):
+            if isinstance(step, PinToData) and are_replicas_pinned:
+                continue
+            if isinstance(step, EndRestore):  # It waits for the services, which need their images.
                 use_saved_images(operation, self._backup, DRAIN_TIMEOUT)
-            if not (is_pinned and isinstance(step, PinToData)):
-                step.run(operation)
-            if isinstance(step, LeadAlone):
-                is_pinned = self._place(operation)
+            step.run(operation)
+            if isinstance(step, LeadAlone):  # The swarm accepts changes from now on.
+                self._place_services(operation)
+                # A backup of format 1 does not say where replicas ran, so it needs PinToData.
+                are_replicas_pinned = "replicas" in self._manifest
 
-    def _place(self, operation: SwarmOperation) -> bool:
-        """Send each service to the successors of its nodes. Return False for format 1."""
-        swarm, nodes = Homes.read(operation.view), operation.cluster.declaration
-        hosts = {
-            old.host_name or old.name: new.host_name or new.name
-            for old in self._old.nodes
-            for new in [nodes.node(self._names[old.name])]
-        }
-        # A name that is still in use keeps its meaning, so this can be repeated.
-        hosts = {old: new for old, new in hosts.items() if old not in hosts.values()}
+    def _place_services(self, operation: SwarmOperation) -> None:
+        """Send each service to the successors of its nodes, with the volumes that it had there."""
+        swarm = Homes.read(operation.view)
+        self._update_host_constraints(operation, swarm)
+        Tie(homes=[], replicas=self._replicas_to_pin(swarm.specs), volumes={}).run(operation)
+        # The backup has saved anonymous volumes under names that the services do not mount yet.
+        for service, mounts in self._manifest.get("mounts", {}).items():
+            if service in swarm.specs:
+                add_mounts(swarm.engine, service, mounts)
 
-        def renamed(spec: Spec) -> Spec:
-            spec = copy.deepcopy(rules.unpinned(spec))
-            for index, text in enumerate(homes.constraints(spec)):
-                if (match := _HOST_NAME.fullmatch(text)) and match[2] in hosts:
-                    spec["TaskTemplate"]["Placement"]["Constraints"][index] = (
-                        match[1] + hosts[match[2]]
-                    )
-            return spec
-
-        for name, spec in swarm.specs.items():
-            matches = filter(None, map(_HOST_NAME.fullmatch, homes.constraints(spec)))
-            if (old := [match[2] for match in matches if match[2] in hosts]) and not is_job(spec):
-                update(swarm.engine, "services", name, renamed)
-                line = f"the constraints of service {name} now name {hosts[old[0]]} for {old[0]}"
-                operation.progress(clean(f"note: {line}; change them in its file too"))
+    def _update_host_constraints(self, operation: SwarmOperation, swarm: Homes) -> None:
+        """Put the new host names into the constraints of services and of their releases."""
+        new_hosts = self._new_host_names(operation.cluster.declaration)
+        rename_hosts = partial(_with_new_hosts, new_hosts=new_hosts)
+        for service, spec in swarm.specs.items():
+            old_hosts = [host for host in _constrained_hosts(spec) if host in new_hosts]
+            if not old_hosts:
+                continue
+            if is_job(spec):  # An update would run it again.
+                continue
+            update(swarm.engine, "services", service, rename_hosts)
+            old_host = old_hosts[0]
+            note = (
+                f"note: the constraints of service {service} now name {new_hosts[old_host]} for "
+                f"{old_host}; change them in its file too"
+            )
+            operation.progress(clean(note))
         with engine_errors():
-            History(manager_of(operation.cluster)[1], "").change(renamed)
-        replicas = {
-            name: {self._names[node]: counts[node] for node in counts if node in self._names}
-            for name, counts in self._manifest.get("replicas", {}).items()
-            if counts and name in swarm.specs
-            if not any(map(homes.is_constraint, homes.constraints(swarm.specs[name])))
-        }
-        Tie([], replicas, {}).run(operation)
-        for name, mounts in self._manifest.get("mounts", {}).items():
-            if name in swarm.specs:
-                add_mounts(swarm.engine, name, mounts)
-        return "replicas" in self._manifest
+            _, engine = manager_of(operation.cluster)
+            History(engine, "").change(rename_hosts)
+
+    def _new_host_names(self, declaration: Declaration) -> dict[str, str]:
+        """Map each old host name that no new node has to the host name of its successor."""
+        new_hosts = {}
+        for old_node in self._old_declaration.nodes:
+            new_node = declaration.node(self._successors[old_node.name])
+            old_host = old_node.host_name or old_node.name
+            new_hosts[old_host] = new_node.host_name or new_node.name
+        # A name that is still in use keeps its meaning, so the renaming can be repeated.
+        hosts_in_use = set(new_hosts.values())
+        return {old: new for old, new in new_hosts.items() if old not in hosts_in_use}
+
+    def _replicas_to_pin(self, specs: Mapping[str, Row]) -> dict[str, dict[str, int]]:
+        """Return the services with data that no home places, with their replicas per new node."""
+        replicas = {}
+        for service, old_counts in self._manifest.get("replicas", {}).items():
+            if not old_counts or service not in specs:
+                continue
+            constraints = homes.constraints(specs[service])
+            runs_at_a_home = any(homes.is_constraint(text) for text in constraints)
+            if runs_at_a_home:
+                continue
+            new_counts = {}
+            for old_node, count in old_counts.items():
+                if old_node in self._successors:
+                    new_counts[self._successors[old_node]] = count
+            replicas[service] = new_counts
+        return replicas
 
     def start(
         self, operation: SwarmOperation, timeout: float = DRAIN_TIMEOUT, *, is_strict: bool = True
@@ -144,74 +208,157 @@ class Workloads:
         Raises:
             MachineError: some cannot start.
         """
-        since, seen = dict[str, float](), dict[str, set[str]]()
-        early_tasks = set[str]()
         operation.progress("waiting for the services")
-        returning.reschedule(Homes.read(operation.view).engine, self._due(observe_swarm(operation)))
+        engine = Homes.read(operation.view).engine
+        returning.reschedule(engine, self._expected_services(observe_swarm(operation)))
+        startup = self._wait_until_stable(operation, timeout)
+
+        warnings = {} if is_strict else self._tolerated_failures(startup)
+        for warning in warnings.values():
+            operation.progress(clean(f"warning: service {warning}"))
+        failed = [service for service in startup.unstable if service not in warnings]
+        if failed:
+            raise self._start_error(startup.swarm, failed)
+
+        for service, health in startup.swarm.health.items():
+            if health.missing and service not in startup.expected:
+                warning = f"warning: service {service} does not run, as at the backup"
+                operation.progress(clean(warning))
+        for line in swapped_replicas(observe(operation), startup.expected):
+            operation.progress(clean(f"warning: {line}; {SWAP_HINT}"))
+        return [service for service in startup.expected if service not in warnings]
+
+    def _expected_services(self, swarm: Snapshot) -> list[str]:
+        """Return the services that have to run after the rebuild."""
+        # A backup of 0.5.0 does not say which services ran, so all of them count.
+        ran_at_backup = self._manifest.get("healthy", swarm.specs)
+        expected = []
+        for service, spec in sorted(swarm.specs.items()):
+            if service not in ran_at_backup:
+                continue
+            is_scaled_to_zero = homes.replicas(spec) == 0
+            if not is_scaled_to_zero and not is_job(spec):
+                expected.append(service)
+        return expected
+
+    def _wait_until_stable(self, operation: SwarmOperation, timeout: float) -> _Startup:
+        """Poll the swarm until all expected services are stable, or until the time is up."""
+        stability = _Stability()
+        early_tasks = set[str]()
         for elapsed in attempts(timeout + STABLE_SECONDS, 1):
-            use_saved_images(operation, self._backup, 0)
+            use_saved_images(operation, self._backup, timeout=0)
             swarm = observe_swarm(operation)
-            due, failing = self._due(swarm), []
             if elapsed <= timeout / 2:
                 early_tasks = {task["ID"] for task in swarm.tasks}
-            for name in due:
-                health = swarm.health[name]
-                tasks = {
-                    task["ID"] for task in health.running if not is_periodic(swarm.specs[name])
-                }
-                if health.missing or not health.count or seen.get(name) != tasks:
-                    since[name], seen[name] = elapsed, tasks
-                if elapsed - since[name] < STABLE_SECONDS:
-                    failing.append(name)
-            if not failing:
+            expected = self._expected_services(swarm)
+            for service in expected:
+                stability.record(swarm, service, elapsed)
+            unstable = [name for name in expected if not stability.is_stable(name, elapsed)]
+            if not unstable:
                 break
-        excuses = {} if is_strict else self._excuses(swarm, failing, early_tasks)
-        for line in excuses.values():
-            operation.progress(clean(f"warning: service {line}"))
-        if failing := [name for name in failing if name not in excuses]:
-            lines = "".join(f"\n  {clean(self._reason(swarm, name))}" for name in failing)
-            raise MachineError(
-                f"the cluster is rebuilt, but these services do not run:{lines}",
-                hint=f"run `provision docker service logs {failing[0]}`, and correct the cause",
-            )
-        for name in (n for n, health in swarm.health.items() if health.missing and n not in due):
-            operation.progress(clean(f"warning: service {name} does not run, as at the backup"))
-        for line in swapped_replicas(observe(operation), due):
-            operation.progress(clean(f"warning: {line}; {SWAP_HINT}"))
-        return [name for name in due if name not in excuses]
+        return _Startup(swarm, expected, unstable, early_tasks)
 
-    def _excuses(
-        self, swarm: Snapshot, services: Collection[str], early_tasks: Collection[str]
-    ) -> dict[str, str]:
-        """Return a warning for each service that the rebuild is not known to have harmed."""
-        excuses = {}
-        for name in services:
-            if _is_starting(swarm, name, early_tasks):
-                excuses[name] = f"{name} is still starting; `provision status` shows when it runs"
-            elif "healthy" not in self._manifest:
-                excuses[name] = f"{self._reason(swarm, name)}; it may not have run at the backup"
-        return excuses
+    def _tolerated_failures(self, startup: _Startup) -> dict[str, str]:
+        """Return a warning for each unstable service that the rebuild may not have harmed."""
+        knows_which_ran = "healthy" in self._manifest
+        warnings = {}
+        for service in startup.unstable:
+            if _is_starting(startup.swarm, service, startup.early_tasks):
+                hint = "`provision status` shows when it runs"
+                warnings[service] = f"{service} is still starting; {hint}"
+            elif not knows_which_ran:
+                failure = self._describe_failure(startup.swarm, service)
+                warnings[service] = f"{failure}; it may not have run at the backup"
+        return warnings
 
-    def _due(self, swarm: Snapshot) -> list[str]:
-        return [
-            name
-            for name, spec in sorted(swarm.specs.items())
-            if name in self._manifest.get("healthy", swarm.specs)
-            and homes.replicas(spec) != 0
-            and not is_job(spec)
-        ]
+    def _start_error(self, swarm: Snapshot, services: Sequence[str]) -> MachineError:
+        failures = [clean(self._describe_failure(swarm, service)) for service in services]
+        lines = "".join(f"\n  {failure}" for failure in failures)
+        return MachineError(
+            f"the cluster is rebuilt, but these services do not run:{lines}",
+            hint=f"run `provision docker service logs {services[0]}`, and correct the cause",
+        )
 
-    def _reason(self, swarm: Snapshot, service: str) -> str:
-        tasks = _tasks_of(swarm, service)
-        error = latest_error(sorted(tasks, key=lambda task: task["CreatedAt"]))
+    def _describe_failure(self, swarm: Snapshot, service: str) -> str:
+        """Return a line with a service's latest error, and with what the backup lacks of it."""
+        tasks = sorted(_tasks_of(swarm, service), key=lambda task: task["CreatedAt"])
+        error = latest_error(tasks) or "it does not become healthy"
         if not swarm.health[service].count:
             error = "no node meets its constraints"
-        lacking = {
-            f"; the backup lacks {item['name']} ({item['reason']})"
-            for item in self._manifest.get("items", ())
-            if service in item["users"] and item["result"] in ("not saved", "missing")
-        }
-        return f"{service}: {error or 'it does not become healthy'}{''.join(sorted(lacking))}"
+        gaps = set[str]()
+        for item in self._manifest.get("items", ()):
+            if service in item["users"] and item["result"] in (Result.UNPROTECTED, Result.MISSING):
+                gaps.add(f"; the backup lacks {item['name']} ({item['reason']})")
+        return f"{service}: {error}{''.join(sorted(gaps))}"
+
+
+@dataclass(frozen=True)
+class _Startup:
+    """The state of the services when the wait for them ended.
+
+    Parameters:
+        expected: the services that have to run.
+        unstable: those of them that do not run, or not yet for long enough.
+        early_tasks: the IDs of the tasks that existed halfway through the timeout, or at the end
+            of a shorter wait.
+    """
+
+    swarm: Snapshot
+    expected: Sequence[str]
+    unstable: Sequence[str]
+    early_tasks: Collection[str]
+
+
+class _Stability:
+    """Tracks how long each service has had all its replicas, with the same tasks."""
+
+    def __init__(self) -> None:
+        self._task_ids: dict[str, set[str]] = {}
+        self._unchanged_since: dict[str, float] = {}
+
+    def record(self, swarm: Snapshot, service: str, now: float) -> None:
+        """Restart a service's clock if it lacks replicas, or if its running tasks have changed."""
+        health = swarm.health[service]
+        task_ids = {task["ID"] for task in health.running}
+        if task_ids and is_periodic(swarm.specs[service]):
+            task_ids = set()  # Its tasks are meant to end and be replaced.
+        lacks_replicas = health.missing or not health.count
+        has_changed = self._task_ids.get(service) != task_ids
+        if lacks_replicas or has_changed:
+            self._task_ids[service] = task_ids
+            self._unchanged_since[service] = now
+
+    def is_stable(self, service: str, now: float) -> bool:
+        return now - self._unchanged_since[service] >= STABLE_SECONDS
+
+
+def _present_read_only(part: Part, copies: Mapping[str, Copy]) -> list[str]:
+    """Return a part's read-only sources that have files among a node's copies, or may have."""
+    present = []
+    for source, node_copy in copies.items():
+        may_have_files = not node_copy.is_empty or not node_copy.is_local
+        if may_have_files and source in part.read_only:
+            present.append(source)
+    return present
+
+
+def _constrained_hosts(spec: Row) -> Iterator[str]:
+    """Yield the host names in a service's ``node.hostname`` constraints."""
+    for constraint in homes.constraints(spec):
+        match = _HOST_CONSTRAINT.fullmatch(constraint)
+        if match:
+            yield match["host"]
+
+
+def _with_new_hosts(spec: Spec, new_hosts: Mapping[str, str]) -> Spec:
+    """Return a copy of a Spec without its pin, and with the new host names in its constraints."""
+    spec = copy.deepcopy(rules.unpinned(spec))
+    for index, constraint in enumerate(homes.constraints(spec)):
+        match = _HOST_CONSTRAINT.fullmatch(constraint)
+        if match and match["host"] in new_hosts:
+            new_constraint = match["comparison"] + new_hosts[match["host"]]
+            spec["TaskTemplate"]["Placement"]["Constraints"][index] = new_constraint
+    return spec
 
 
 def _is_starting(swarm: Snapshot, service: str, early_tasks: Collection[str]) -> bool:
@@ -224,9 +371,10 @@ def _is_starting(swarm: Snapshot, service: str, early_tasks: Collection[str]) ->
         has_restarted = task["ID"] not in early_tasks
         if has_restarted or task["Status"].get("Err") or not task.get("NodeID"):
             return False
-    return 0 < swarm.health[service].count <= len(tasks)
+    replicas = swarm.health[service].count
+    return replicas > 0 and len(tasks) >= replicas
 
 
 def _tasks_of(swarm: Snapshot, service: str) -> list[Row]:
-    (identity,) = (row["ID"] for row in swarm.services if row["Spec"]["Name"] == service)
-    return [task for task in swarm.tasks if task["ServiceID"] == identity]
+    (service_id,) = (row["ID"] for row in swarm.services if row["Spec"]["Name"] == service)
+    return [task for task in swarm.tasks if task["ServiceID"] == service_id]
