@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from provision.access.homes import setting
 from provision.cluster.images.names import names_to_save
@@ -14,26 +13,48 @@ from provision.verify.checks.swarm import LABEL
 
 
 def references(snapshot: Snapshot) -> dict[str, list[str]]:
-    """Return the images by name, each with the services that run it now."""
-    users = defaultdict[str, list[str]](list, {image_of(spec): [] for spec in snapshot.earlier})
-    for name, spec in sorted(snapshot.specs.items()):
-        if image_of(spec) and not setting(spec, LABEL):
-            users[image_of(spec)].append(name)
-    return {name: users[name] for name in sorted(names_to_save(users) | users.keys())}
+    """Return the images of services and releases by name, each with the services that run it."""
+    services_by_image: dict[str, list[str]] = {image_of(spec): [] for spec in snapshot.earlier}
+    for service, spec in sorted(snapshot.specs.items()):
+        image = image_of(spec)
+        is_probe = bool(setting(spec, LABEL))  # A check has created it for a moment.
+        if image and not is_probe:
+            services_by_image.setdefault(image, []).append(service)
+    # The next deployment asks for an image by the name that its Compose file has.
+    images = names_to_save(services_by_image) | services_by_image.keys()
+    return {image: services_by_image.get(image, []) for image in sorted(images)}
 
 
 def account_images(snapshot: Snapshot) -> Iterator[Item]:
-    """Yield a row for each image, and for each node from which it is saved."""
-    released = set(map(image_of, snapshot.earlier))
-    for name, services in references(snapshot).items():
-        users, holders = dict.fromkeys(services, False), snapshot.images.get(name, {})
-        if snapshot.registries.get(name) == "public":
-            yield Item("image", name, "", users, Result.SKIPPED, "a public registry has it")
+    """Yield a row of the backup's table for each image, and each node from which it is saved."""
+    released_images = {image_of(spec) for spec in snapshot.earlier}
+    for image, services in references(snapshot).items():
+        users = dict.fromkeys(services, False)  # No service writes to an image.
+        holders = snapshot.images.get(image, {})
+        is_released = image in released_images
+        if snapshot.registries.get(image) == "public":
+            yield Item("image", image, "", users, Result.SKIPPED, "a public registry has it")
         elif holders:
-            # Workers are not trusted, so each gets only its own image back.
-            nodes = [node for node in holders if node in snapshot.managers][:1] or holders
-            reason = "" if users else "for rollbacks" if name in released else "for deployments"
-            yield from (Item("image", name, node, users, Result.SAVED, reason) for node in nodes)
-        elif users or name in released:
-            result = Result.UNPROTECTED if users else Result.SKIPPED
-            yield Item("image", name, "", users, result, "no node that answers has it")
+            reason = _why_saved(is_in_use=bool(services), is_released=is_released)
+            for node in _nodes_to_save_from(snapshot, holders):
+                yield Item("image", image, node, users, Result.SAVED, reason)
+        elif services:
+            yield Item("image", image, "", users, Result.UNPROTECTED, "no node that answers has it")
+        elif is_released:
+            yield Item("image", image, "", users, Result.SKIPPED, "no node that answers has it")
+
+
+def _why_saved(*, is_in_use: bool, is_released: bool) -> str:
+    """Return the reason that the table gives for saving an image. One in use needs none."""
+    if is_in_use:
+        return ""
+    return "for rollbacks" if is_released else "for deployments"
+
+
+def _nodes_to_save_from(snapshot: Snapshot, holders: Collection[str]) -> list[str]:
+    """Return the first manager that has an image, or else all workers that have it."""
+    for node in holders:
+        if node in snapshot.managers:
+            return [node]
+    # Workers are not trusted, so each gets only its own image back.
+    return list(holders)

@@ -1,21 +1,24 @@
-"""Account for every mount and volume: it is saved, disposable, or left out for a reason."""
+"""Account for every mount and volume: it is saved, disposable, or left out for a reason.
+
+docs/backups.md lists the results under "What is saved". In each ``_decide`` function, the first
+rule that applies wins.
+"""
 
 from __future__ import annotations
 
-import re
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from provision.access import homes
+from provision.access.homes import Copy, Home
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.agent.cluster.survey.stored import ANONYMOUS, is_of_the_host, may_hold_data
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.cluster.placement.rules import allowed
 from provision.data.contents import Item, Result, kind_of
-from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts, included_targets
-from provision.stacks.snapshot import Mount
-from provision.stacks.specs import Row
+from provision.data.inventory.missing import missing_items
+from provision.data.inventory.uses import Use, uses_by_source
+from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts
 
 READ_ONLY = "read-only"
 """The reason of an item that is saved only so that its service can start."""
@@ -23,16 +26,68 @@ READ_ONLY = "read-only"
 READ_ONLY_LIMIT = 1 << 30
 """Without the label, more bytes that no service writes count as a library with its own backup."""
 
+_HOST_SYSTEM = "the host's own system"
+_LABEL_HINT = f"the label {INCLUDE} includes it"
+
 
 @dataclass(frozen=True, slots=True)
-class Use:
-    """A mount by a service, or else by a plain container."""
+class _Verdict:
+    """What a backup does with a volume or path, and the reason that its table gives."""
+
+    result: Result
+    reason: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class _Source:
+    """A volume or path on one node.
+
+    Parameters:
+        copy: what the node has under this name.
+        labels: those of a volume.
+        uses: the services and plain containers that mount it there.
+    """
 
     name: str
-    is_service: bool
-    writes: bool
-    is_included: bool
-    is_disposable: bool
+    node: str
+    copy: Copy
+    labels: Mapping[str, str]
+    uses: Sequence[Use]
+
+    @property
+    def is_used_by_service(self) -> bool:
+        return any(use.is_service for use in self.uses)
+
+    @property
+    def is_written_by_service(self) -> bool:
+        return any(use.is_service and use.writes for use in self.uses)
+
+    @property
+    def is_included(self) -> bool:
+        """Return whether a label ``provision.backup`` on the volume or on a user asks for it."""
+        if self.labels.get(INCLUDE) == "true":
+            return True
+        return any(use.is_included for use in self.uses)
+
+    @property
+    def is_disposable(self) -> bool:
+        """Return whether the volume is labeled as disposable, or all of its writers are.
+
+        Plain containers count only if no service writes to it.
+        """
+        if self.labels.get(homes.SETTING) == homes.DISPOSABLE:
+            return True
+        writers = [use for use in self.uses if use.writes]
+        if self.is_written_by_service:
+            writers = [use for use in writers if use.is_service]
+        return bool(writers) and all(use.is_disposable for use in writers)
+
+    @property
+    def users(self) -> dict[str, bool]:
+        """Return the sorted names of its users, each with whether any of its mounts can write."""
+        names = sorted({use.name for use in self.uses})
+        writers = {use.name for use in self.uses if use.writes}
+        return {name: name in writers for name in names}
 
 
 def can_be_saved(source: str) -> bool:
@@ -42,138 +97,130 @@ def can_be_saved(source: str) -> bool:
 
 def account(snapshot: Snapshot) -> list[Item]:
     """Return a row for each mount and named volume of each node, and for data that is missing."""
+    allowed_nodes = {name: allowed(snapshot.layout, spec) for name, spec in snapshot.specs.items()}
     items = []
-    permitted = {name: allowed(snapshot.layout, spec) for name, spec in snapshot.specs.items()}
     for node in snapshot.copies:
-        for source, uses in sorted(_uses(snapshot, node, permitted).items()):
-            users = {use.name: use.writes for use in sorted(uses, key=lambda use: use.writes)}
-            verdict = _decide(snapshot, node, source, uses)
-            items.append(Item(kind_of(source), source, node, dict(sorted(users.items())), *verdict))
-    missing = list(_missing(snapshot, permitted))
-    lost = {(item.node, item.name) for item in missing}
-    return [*(item for item in items if (item.node, item.name) not in lost), *missing]
+        uses = uses_by_source(snapshot, node, allowed_nodes)
+        for name in sorted(uses):
+            items.append(_item(snapshot, node, name, uses[name]))
+    # A node that has lost some data may have other files under its name. Only the loss gets a row.
+    missing = missing_items(snapshot, allowed_nodes)
+    missing_places = {(item.node, item.name) for item in missing}
+    present = [item for item in items if (item.node, item.name) not in missing_places]
+    return [*present, *missing]
 
 
-def _use(spec: Row, mount: Mount) -> Use:
-    is_included = mount.target in included_targets(homes.setting(spec, INCLUDE))
-    is_disposable = homes.setting(spec, homes.SETTING) == homes.DISPOSABLE
-    return Use(spec["Name"], True, mount.writes, is_included, is_disposable)
+def _item(snapshot: Snapshot, node: str, name: str, uses: Sequence[Use]) -> Item:
+    """Return the row of the backup's table for a volume or path on a node."""
+    source = _Source(name, node, snapshot.copy(node, name), snapshot.labels(node, name), uses)
+    verdict = _decide(snapshot, source)
+    return Item(kind_of(name), name, node, source.users, verdict.result, verdict.reason)
 
 
-def _uses(
-    snapshot: Snapshot, node: str, permitted: Mapping[str, Sequence[str]]
-) -> dict[str, list[Use]]:
-    present = snapshot.copies[node]
-    uses = defaultdict[str, list[Use]](list, {s: [] for s in present if not ANONYMOUS.fullmatch(s)})
-    for container in (c for c in snapshot.containers if c.node == node):
-        spec, labels = snapshot.specs.get(container.service), container.labels
-        for mount in container.mounts:
-            if spec and container.is_running:
-                uses[mount.source].append(_use(spec, mount))
-            elif not container.service:
-                is_included = mount.target in included_targets(labels.get(INCLUDE, ""))
-                is_disposable = labels.get(homes.SETTING) == homes.DISPOSABLE
-                use = Use(container.name, False, mount.writes, is_included, is_disposable)
-                uses[mount.source].append(use)
-    for name, spec in snapshot.specs.items():  # Its next task may start here.
-        is_elsewhere = homes.has_home(spec) and snapshot.places[name].node != node
-        for mount in declared_mounts(spec) if node in permitted[name] else ():
-            pattern = ".+".join(map(re.escape, re.split("{{.*?}}", mount.source)))
-            for source in present if not (is_elsewhere and mount.writes) else ():
-                if re.fullmatch(pattern, source):
-                    uses[source].append(_use(spec, mount))
-    return uses
-
-
-def _decide(snapshot: Snapshot, node: str, source: str, uses: Sequence[Use]) -> tuple[Result, str]:
-    copy, labels = snapshot.copy(node, source), snapshot.labels(node, source)
-    is_included = labels.get(INCLUDE) == "true" or any(use.is_included for use in uses)
-    writers = [use for use in uses if use.writes and use.is_service]
-    if not can_be_saved(source) or copy.path == "special file":
-        return Result.MISSING if is_included else Result.SKIPPED, "the host's own system"
-    if not is_included and (
-        labels.get(homes.SETTING) == homes.DISPOSABLE
-        or {use.is_disposable for use in writers or uses if use.writes} == {True}
-    ):
-        return Result.DISPOSABLE, ""
-    left_out = Result.MISSING if is_included else Result.UNPROTECTED
+def _decide(snapshot: Snapshot, source: _Source) -> _Verdict:
+    """Decide whether a backup saves a source, starting with those that it cannot or need not."""
+    copy = source.copy
+    if not can_be_saved(source.name) or copy.path == "special file":
+        result = Result.MISSING if source.is_included else Result.SKIPPED
+        return _Verdict(result, _HOST_SYSTEM)
+    if source.is_disposable and not source.is_included:
+        return _Verdict(Result.DISPOSABLE)
     if copy.is_unreadable:
-        return Result.MISSING if any(use.is_service for use in uses) else left_out, copy.path
-    if copy.is_tmpfs and not uses:
-        return Result.SKIPPED, "empty"
+        error = copy.path  # A copy that is not local has a description in place of its path.
+        if source.is_used_by_service:
+            return _Verdict(Result.MISSING, error)
+        return _left_out(source, error)
+    if copy.is_tmpfs and not source.uses:
+        return _Verdict(Result.SKIPPED, "empty")
     if not copy.is_local:
-        return left_out, f"not on the node's disk ({copy.path}); a dump can save it"
-    if source not in snapshot.copies[node]:
-        return Result.MISSING if writers else Result.SKIPPED, "it no longer exists"
-    named = (m.source for spec in snapshot.specs.values() for m in declared_mounts(spec))
-    if writers and ANONYMOUS.fullmatch(source) and source not in named:
+        return _left_out(source, f"not on the node's disk ({copy.path}); a dump can save it")
+    if source.name not in snapshot.copies[source.node]:
+        result = Result.MISSING if source.is_written_by_service else Result.SKIPPED
+        return _Verdict(result, "it no longer exists")
+    if source.is_written_by_service and _is_anonymous(snapshot, source.name):
         reason = "each task gets a new one; give it a name in `volumes`"
-        return Result.SKIPPED if copy.is_empty and not is_included else left_out, reason
-    return _decide_local(snapshot, node, source, uses, is_included=is_included)
+        if copy.is_empty and not source.is_included:
+            return _Verdict(Result.SKIPPED, reason)
+        return _left_out(source, reason)
+    return _decide_local(snapshot, source)
 
 
-def _decide_local(
-    snapshot: Snapshot, node: str, source: str, uses: Sequence[Use], *, is_included: bool
-) -> tuple[Result, str]:
-    copy, services = snapshot.copy(node, source), [use for use in uses if use.is_service]
-    owners = [h for h in snapshot.places.values() if source in h.data and snapshot.is_intact(h)]
-    if is_included or any(home.node == node for home in owners):
-        return Result.SAVED, ""
-    advice, is_written = f"the label {INCLUDE} includes it", any(use.writes for use in services)
-    may_be_data = may_hold_data(source) or (source.startswith("/usr/share/") and not copy.is_empty)
-    if is_of_the_host(source) and is_written and may_be_data:
-        return Result.UNPROTECTED, f"it also has files of the host's own system; {advice}"
-    if is_of_the_host(source):
-        return Result.SKIPPED, "the host's own system"
-    if is_written:
-        return Result.SAVED, ""
-    if copy.is_empty and not (services and source.startswith("/")):
-        return Result.SKIPPED, "empty"
-    if services and copy.size > READ_ONLY_LIMIT:
-        return Result.UNPROTECTED, f"read-only and larger than 1 GiB; {advice}"
-    if services:
-        return Result.SAVED, READ_ONLY
-    # Any other copy may be the real data, as on a node that was down when the home was chosen.
-    if not uses and copy.is_outdated and (home := next((h for h in owners if h.token), None)):
-        return Result.OUTDATED, f"the home is {home.node}"
-    specs = (*snapshot.specs.values(), *snapshot.earlier)
-    if (
-        STACK_LABEL in snapshot.volumes.get(node, {}).get(source, {})
-        or source.startswith(f"{STACK_FOLDERS}/")
-        or any(source in homes.data_of(spec) for spec in specs)
-        or any(source in h.data and h.node == node for h in snapshot.layout.records.values())
-    ):
-        return Result.SAVED, "no service uses it here"
-    if uses:
-        return Result.UNPROTECTED, f"only a plain container uses it; {advice}"
-    return Result.SKIPPED, "unused, and of no stack"
+def _left_out(source: _Source, reason: str) -> _Verdict:
+    """Return a warning for data that cannot be saved, or a failure if a label asks for it."""
+    result = Result.MISSING if source.is_included else Result.UNPROTECTED
+    return _Verdict(result, reason)
 
 
-def _missing(snapshot: Snapshot, permitted: Mapping[str, Sequence[str]]) -> Iterator[Item]:
-    lost = defaultdict[tuple[str, str], dict[str, bool]](dict)
-    for service, home in snapshot.places.items():
-        is_due = service in snapshot.specs or home.node in snapshot.silent
-        has_run = home.node or service in snapshot.layout.records
-        for source in home.data if is_due and has_run else ():
-            single = homes.Home(service, home.node, home.token, [source])
-            if snapshot.copy(home.node, source).is_local and not snapshot.is_intact(single):
-                lost[home.node, source][service] = True
-    drained = {n for n, row in snapshot.layout.entries if row["Spec"]["Availability"] == "drain"}
-    for service, spec in snapshot.specs.items():
-        for node in sorted({*snapshot.silent} - drained) if service not in snapshot.places else ():
-            for source in homes.data_of(spec) if node in permitted[service] else ():
-                lost[node, source][service] = True
-        included = included_targets(homes.setting(spec, INCLUDE))
-        running = [c for c in snapshot.containers if c.service == service and c.is_running]
-        targets = {mount.target for container in running for mount in container.mounts}
-        for target in (text for text in included if running and text not in targets):
-            reason = f"the label {INCLUDE} names it, but it is the target of no mount"
-            yield Item("folder", target, "", {service: True}, Result.MISSING, reason)
-    for (node, source), users in lost.items():
-        single = homes.Home("", node, "", [source])
-        reason = (
-            single.loss(snapshot.copies) if node in snapshot.copies else "that node does not answer"
-        )
-        yield Item(kind_of(source), source, node, users, Result.MISSING, reason)
-    for node in snapshot.silent:
-        yield Item("node", node, "", {}, Result.UNPROTECTED, "it does not answer")
+def _is_anonymous(snapshot: Snapshot, volume: str) -> bool:
+    """Return whether Docker has generated a volume's name, and no service mounts it by that."""
+    if not ANONYMOUS.fullmatch(volume):
+        return False
+    for spec in snapshot.specs.values():
+        if any(mount.source == volume for mount in declared_mounts(spec)):
+            return False
+    return True
+
+
+def _decide_local(snapshot: Snapshot, source: _Source) -> _Verdict:
+    """Decide about a source that exists on its node's own disk, and that could be saved."""
+    is_at_home = any(home.node == source.node for home in _intact_homes(snapshot, source.name))
+    if source.is_included or is_at_home:
+        return _Verdict(Result.SAVED)
+    if is_of_the_host(source.name):
+        return _decide_host_path(source)
+    if source.is_written_by_service:
+        return _Verdict(Result.SAVED)
+    # Swarm creates a missing volume, but a service does not start without a path that it mounts.
+    is_required_path = source.is_used_by_service and source.name.startswith("/")
+    if source.copy.is_empty and not is_required_path:
+        return _Verdict(Result.SKIPPED, "empty")
+    if not source.is_used_by_service:
+        return _decide_without_service(snapshot, source)
+    if source.copy.size > READ_ONLY_LIMIT:
+        return _Verdict(Result.UNPROTECTED, f"read-only and larger than 1 GiB; {_LABEL_HINT}")
+    return _Verdict(Result.SAVED, READ_ONLY)
+
+
+def _decide_host_path(source: _Source) -> _Verdict:
+    """Leave out a path of the node's system, with a warning if a service may keep data in it."""
+    has_shared_files = source.name.startswith("/usr/share/") and not source.copy.is_empty
+    may_be_data = may_hold_data(source.name) or has_shared_files
+    if source.is_written_by_service and may_be_data:
+        return _Verdict(Result.UNPROTECTED, f"it also has files of {_HOST_SYSTEM}; {_LABEL_HINT}")
+    return _Verdict(Result.SKIPPED, _HOST_SYSTEM)
+
+
+def _decide_without_service(snapshot: Snapshot, source: _Source) -> _Verdict:
+    """Decide about a source that has files, but that no service mounts on its node."""
+    # Only a move or a restore marks a copy as outdated. Any other copy may be the real data, as on
+    # a node that was down when the home was chosen.
+    if source.copy.is_outdated and not source.uses:
+        for home in _intact_homes(snapshot, source.name):
+            if home.token:  # It proves that the home has the current files.
+                return _Verdict(Result.OUTDATED, f"the home is {home.node}")
+    if _belongs_to_stack_or_service(snapshot, source):
+        return _Verdict(Result.SAVED, "no service uses it here")
+    if source.uses:
+        return _Verdict(Result.UNPROTECTED, f"only a plain container uses it; {_LABEL_HINT}")
+    return _Verdict(Result.SKIPPED, "unused, and of no stack")
+
+
+def _intact_homes(snapshot: Snapshot, source: str) -> list[Home]:
+    """Return the homes, on any node, that list a source and still have all their data."""
+    owners = [home for home in snapshot.places.values() if source in home.data]
+    return [home for home in owners if snapshot.is_intact(home)]
+
+
+def _belongs_to_stack_or_service(snapshot: Snapshot, source: _Source) -> bool:
+    """Return whether a stack has created a source, or a service writes or wrote to that name."""
+    labels_on_node = snapshot.volumes.get(source.node, {}).get(source.name, {})
+    is_volume_of_stack = STACK_LABEL in labels_on_node
+    is_project_folder = source.name.startswith(f"{STACK_FOLDERS}/")
+    if is_volume_of_stack or is_project_folder:
+        return True
+    present_and_released = (*snapshot.specs.values(), *snapshot.earlier)
+    if any(source.name in homes.data_of(spec) for spec in present_and_released):
+        return True
+    # The record of a home outlasts its service.
+    homes_on_node = [home for home in snapshot.layout.records.values() if home.node == source.node]
+    return any(source.name in home.data for home in homes_on_node)

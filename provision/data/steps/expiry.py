@@ -1,17 +1,17 @@
-"""The step that deletes old backups."""
+"""The step that deletes old backups. ``inventory/retention.py`` decides which ones."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
-from functools import cache
-from itertools import takewhile
 
 from provision.cluster.act.steps import Action
 from provision.cluster.survey.changes import Effect
 from provision.data import contents, observe
-from provision.data.contents import Backup, Entry, tagged
-from provision.data.inventory.retention import Key, keys_of, last_holders, unprotected
+from provision.data.contents import Backup, Entry
+from provision.data.inventory import retention
+from provision.data.inventory.retention import Key
+from provision.data.restic import Repository
 from provision.data.snapshot import Snapshot
 from provision.data.steps.saving import BackupRun
 from provision.errors import DataError
@@ -20,7 +20,7 @@ from provision.terminal import clean
 
 @dataclass(frozen=True)
 class Expire(Action[BackupRun]):
-    """Let restic choose among this cluster's backups, then delete the parts that none names.
+    """Delete this cluster's expired backups, and the parts that no remaining backup needs.
 
     Parameters:
         keep: maps restic's periods, such as ``daily``, to numbers.
@@ -39,41 +39,75 @@ class Expire(Action[BackupRun]):
     def run(self, backup: BackupRun) -> None:
         if backup.failures:  # An old backup may be the last one with the missing data.
             return
-        repository, progress = backup.repository, backup.operation.progress
+        repository = backup.repository
+        progress = backup.operation.progress
         rows = repository.snapshots(backup.cluster_tag)
         entries = {row["id"]: Entry.of(row) for row in rows if contents.BACKUP in row["tags"]}
-        expired = set(repository.expired([contents.COMPLETE, backup.cluster_tag], self.keep))
-        # Incomplete backups take no place of a complete one, and expire with the one before them.
-        expired |= {*takewhile(lambda i: i in expired or not entries[i].is_complete, entries)}
-        # After a clock was wrong, the new backup may not be the latest.
-        expired = {i for i in expired & entries.keys() if entries[i].id != backup.identity}
-        for identity, reason in self._needed(backup, entries, expired).items():
-            if identity in expired:
-                expired.remove(identity)
-                progress(clean(f"note: kept {entries[identity]}, because {reason}"))
-        runs = [tagged(row, "run") for row in rows if row["id"] in entries.keys() - expired]
-        parts = [r["id"] for r in rows if r["id"] not in entries and tagged(r, "run") not in runs]
-        for identities in filter(None, (sorted(expired), parts)):  # No index may outlast a part.
-            repository.run("forget", *identities)
-        for identity in (identity for identity in entries if identity in expired):
-            progress(f"deleted {entries[identity]}")
+
+        outside_policy = repository.expired([contents.COMPLETE, backup.cluster_tag], self.keep)
+        expired = retention.expired_backups(entries, outside_policy, backup.identity)
+        for backup_id, reason in self._reasons_to_keep(backup, entries, expired).items():
+            if backup_id in expired:
+                expired.remove(backup_id)
+                progress(clean(f"note: kept {entries[backup_id]}, because {reason}"))
+        parts = retention.orphaned_parts(rows, entries.keys(), expired)
+
+        # Delete the indexes first, so that an interruption leaves no backup without its parts.
+        if expired:
+            repository.run("forget", *sorted(expired))
+        if parts:
+            repository.run("forget", *parts)
+        for backup_id, entry in entries.items():
+            if backup_id in expired:
+                progress(f"deleted {entry}")
         repository.run("prune")
 
-    def _needed(
+    def _reasons_to_keep(
         self, backup: BackupRun, entries: Mapping[str, Entry], expired: Collection[str]
     ) -> dict[str, str]:
-        @cache
-        def keys(identity: str) -> set[Key]:
-            try:
-                return keys_of(Backup.read(backup.repository, entries[identity]).parts())
-            except DataError:
-                reasons[identity] = "this version cannot read it"
-                return set()
+        """Return the IDs of the backups that stay even if they have expired, each with a reason."""
+        indexes = _Indexes(backup.repository, entries)
+        saved = retention.keys_of(backup.parts)
+        only_in_earlier = set[Key]()
+        for backup_id in expired:
+            only_in_earlier |= indexes.keys_of(backup_id) - saved
 
-        reasons, saved = dict[str, str](), keys_of(backup.parts)
-        earlier = {key for identity in expired for key in keys(identity) - saved}
-        sources = {source for node, source in earlier if node}
+        # Ask the nodes whether they still have these volumes and paths.
+        sources = {key.name for key in only_in_earlier if key.node}
         snapshot = observe.with_copies(backup.operation, self.snapshot, sources)
-        needed = unprotected(snapshot, earlier, saved)
-        holders = last_holders({identity: keys(identity) for identity in entries if needed}, needed)
-        return reasons | {i: f"it is the last with {source}" for i, source in holders.items()}
+        needed = retention.still_needed(snapshot, only_in_earlier, saved)
+
+        holders = {}
+        if needed:  # Only then is it worth fetching the indexes of all other backups.
+            keys_by_backup = {backup_id: indexes.keys_of(backup_id) for backup_id in entries}
+            holders = retention.last_holders(keys_by_backup, needed)
+
+        reasons = dict.fromkeys(indexes.unreadable, "this version cannot read it")
+        for backup_id, data in holders.items():
+            reasons[backup_id] = f"it is the last with {data}"
+        return reasons
+
+
+class _Indexes:
+    """Reads what backups contain, and fetches each index at most once.
+
+    Attributes:
+        unreadable: the IDs of the backups that turned out to be damaged or of a later format.
+    """
+
+    def __init__(self, repository: Repository, entries: Mapping[str, Entry]) -> None:
+        self._repository = repository
+        self._entries = entries
+        self._keys: dict[str, set[Key]] = {}
+        self.unreadable: list[str] = []
+
+    def keys_of(self, backup_id: str) -> set[Key]:
+        """Return what a backup contains, or nothing if it is unreadable."""
+        if backup_id not in self._keys:
+            try:
+                backup = Backup.read(self._repository, self._entries[backup_id])
+                self._keys[backup_id] = retention.keys_of(backup.parts())
+            except DataError:
+                self.unreadable.append(backup_id)
+                self._keys[backup_id] = set()
+        return self._keys[backup_id]
