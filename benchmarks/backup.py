@@ -22,7 +22,7 @@ from common.measure import Contender, interleaved
 from common.results import save
 
 from provision.api import throwaway_cluster
-from provision.cluster.data.archives import _command
+from provision.cluster.nodes.data.archives import _command
 
 VOLUME = "/var/lib/docker/volumes/rows/_data"
 IMAGE = "127.0.0.1:1/idle"

@@ -31,10 +31,10 @@ from common.results import save
 from common.timings import Timings
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.bootstrap import bootstrap
+from provision.cluster.commands.bake import bake
+from provision.cluster.commands.bootstrap.command import bootstrap
+from provision.cluster.commands.down import down
 from provision.cluster.commands.verify import verify
-from provision.cluster.down import down
-from provision.cluster.images.bake import bake
 from provision.cluster.up import up
 from provision.machines.baked_image import remove
 from provision.machines.docker.engine import Engine

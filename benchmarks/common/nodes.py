@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.down import down
+from provision.cluster.commands.down import down
 from provision.cluster.up import up
 from provision.machines.driver import Endpoint
 

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any
 from provision.api import arguments
 from provision.api.commands import run_command
 from provision.cluster.cluster import Cluster as StoredCluster
-from provision.cluster.commands.bootstrap import bootstrap
-from provision.cluster.down import down
-from provision.cluster.gate.caller import Caller, calling
-from provision.cluster.gate.other_project import Named
+from provision.cluster.commands.bootstrap.command import bootstrap
+from provision.cluster.commands.down import down
+from provision.cluster.executor.caller import Caller, calling
+from provision.cluster.executor.other_project import Named
 from provision.cluster.project.workspace import select_cluster, selected_cluster
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore

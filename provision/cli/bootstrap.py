@@ -59,7 +59,7 @@ def command(
     restarts no running agent. A cluster that is declared without Consul gets only a swarm.
     """
     from provision.cli.console import open_output
-    from provision.cluster.commands.bootstrap import bootstrap
+    from provision.cluster.commands.bootstrap.command import bootstrap
 
     project = settings(ctx).project
     switches = {

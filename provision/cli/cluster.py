@@ -26,7 +26,7 @@ from provision.errors import DataError, Location, UsageError
 from provision.terminal import quantity
 
 if TYPE_CHECKING:
-    from provision.cluster.sharing.access import AccessChange
+    from provision.cluster.commands.sharing.access import AccessChange
 
 _MAX_SIZE = 64 << 20
 PASSPHRASE_VARIABLE = "PROVISION_PASSPHRASE"
@@ -77,7 +77,7 @@ def export_(
 
     Use - as FILE to write to standard output.
     """
-    from provision.cluster.sharing.exporting import export
+    from provision.cluster.commands.sharing.exporting import export
 
     if file != "-" and Path(file).exists() and not force:
         raise UsageError(f"{file} already exists", hint="use --force to overwrite it")
@@ -121,7 +121,7 @@ def import_(
 
     Import a newer FILE to update the cluster. Use - as FILE to read from standard input.
     """
-    from provision.cluster.sharing.importing import announce, import_cluster
+    from provision.cluster.commands.sharing.importing import announce, import_cluster
 
     options = settings(ctx)
     text = _read_export(file)
@@ -207,8 +207,8 @@ def reclaim_(
     not in provision.yaml return to their defaults.
     """
     from provision.cli.shape_options import pairs
+    from provision.cluster.commands.sharing.reclaim import reclaim
     from provision.cluster.servers import read_servers
-    from provision.cluster.sharing.reclaim import reclaim
     from provision.machines.store import ClusterStore
 
     project = settings(ctx).project
@@ -256,8 +256,8 @@ def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
     NAME gets an SSH key and a client certificate of their own, which `provision cluster revoke`
     revokes. Run this command again to renew the certificate or to replace the SSH key.
     """
-    from provision.cluster.sharing import ssh_keys
-    from provision.cluster.sharing.access import grant
+    from provision.cluster.commands.sharing import ssh_keys
+    from provision.cluster.commands.sharing.access import grant
 
     keys = ssh_keys.read_public_keys(ssh_key) if ssh_key else ()
     with open_output(ctx) as output:
@@ -302,8 +302,8 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
     NAME still knows Consul's secrets, unless you replace them with --rotate. After a rotation,
     everybody else who has access needs a new export. --yes rotates, unless you add --no-rotate.
     """
+    from provision.cluster.commands.sharing.access import revoke
     from provision.cluster.credentials.grants import Grants
-    from provision.cluster.sharing.access import revoke
 
     has_secrets = open_cluster(ctx).consul is not None
     if rotate is None and settings(ctx).yes:
@@ -349,8 +349,8 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
 @click.pass_context
 def grants_(ctx: click.Context, /) -> None:
     """List who has access to the cluster."""
+    from provision.cluster.commands.sharing import ssh_keys
     from provision.cluster.credentials.grants import Grants
-    from provision.cluster.sharing import ssh_keys
 
     cluster = open_cluster(ctx)
     grants = Grants(cluster.store).all()

@@ -13,7 +13,7 @@ from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import change_cluster, consent, gated, open_cluster
 from provision.cli.output import table
-from provision.cluster.act.steps import Step
+from provision.cluster.steps.step import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -122,8 +122,8 @@ def env(
       eval "$(provision consul env)"
       consul members
     """
+    from provision.cluster.commands.machine import shell_env
     from provision.cluster.consul import access
-    from provision.cluster.machine import shell_env
     from provision.machines.driver import CONSUL_PORT
 
     if close:
@@ -205,7 +205,7 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     this cluster's ACL tokens are added to the restored state, so they keep working.
     """
     from provision.cluster.consul.backup import plan_restore
-    from provision.cluster.operation import ConsulOperation
+    from provision.cluster.steps.operation import ConsulOperation
 
     name = settings(ctx).cluster
 
@@ -230,7 +230,7 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     Agents restart one at a time, the leader last.
     """
     from provision.cluster.consul import rotate as rotation
-    from provision.cluster.operation import ConsulOperation
+    from provision.cluster.steps.operation import ConsulOperation
 
     if authority and secret != "certs":
         raise UsageError(f"--authority cannot be used with '{secret}', only with 'certs'")
@@ -266,7 +266,7 @@ def upgrade(
     """
     from provision.cluster.consul import plans
     from provision.cluster.consul.upgrade import observe
-    from provision.cluster.operation import ConsulOperation
+    from provision.cluster.steps.operation import ConsulOperation
 
     if not (version or file):
         raise UsageError(

@@ -17,7 +17,7 @@ from provision.cli.operation import change_cluster, consent, gated, open_operati
 from provision.cli.output import paragraph, steps, table
 from provision.cli.repository import open_repository, password_option, repository_option
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
-from provision.cluster.act.steps import Step
+from provision.cluster.steps.step import Step
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
 
@@ -73,7 +73,7 @@ def backup(
     that is no longer saved. Keep the password in another place, because nothing can be restored
     without it.
     """
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.data.commands import back_up
     from provision.data.steps.saving import BackupRun
 
@@ -211,8 +211,8 @@ def restore(
     With --service or --volume, the cluster keeps running, and only the services with that data
     restart. Their present files are renamed, not deleted.
     """
-    from provision.cluster.operation import SwarmOperation
     from provision.cluster.servers import read_servers
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.data import commands, rebuilding
     from provision.data.planning.restore import Request
     from provision.machines.store import ClusterStore
@@ -298,7 +298,7 @@ def home(
       provision cluster home shop_db --move     move it with its data
       provision cluster home shop_db --empty    start without its data
     """
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.data.commands import rehoming
 
     if node is None and not (move or empty):
@@ -323,7 +323,7 @@ def home(
 
 def _show_homes(ctx: click.Context, service: str | None, *, as_json: bool) -> None:
     from provision.access.homes import Homes, find_copies, has_home, listing
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.data.observe import observe_swarm
     from provision.data.planning.move import unknown_service
 

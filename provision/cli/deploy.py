@@ -20,7 +20,7 @@ from provision.cli.operation import (
     open_cluster,
 )
 from provision.cli.output import progress, steps
-from provision.cluster.act.steps import Step
+from provision.cluster.steps.step import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:

@@ -35,7 +35,7 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
     --forget, they keep running, and `provision cluster reclaim` manages them again.
     """
     from provision.cluster.cluster import NoSuchCluster
-    from provision.cluster.down import down
+    from provision.cluster.commands.down import down
     from provision.cluster.project.workspace import select_cluster, selected_cluster
     from provision.machines.docker.guests import recorded
     from provision.machines.store import ClusterStore

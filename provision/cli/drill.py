@@ -21,8 +21,8 @@ from provision.errors import UsageError, did_you_mean
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from provision.cluster.drills.drill import Drill, Moment, Report
-    from provision.cluster.drills.run import Observer
+    from provision.cluster.commands.drills.drill import Drill, Moment, Report
+    from provision.cluster.commands.drills.run import Observer
     from provision.report.record import CommandRecord
 
 ALL, RESTORE = "all", "restore"
@@ -86,7 +86,7 @@ def command(
 
     The exit code is 2 if a check fails.
     """
-    from provision.cluster.drills.run import DRILLS, Observer, run_drills
+    from provision.cluster.commands.drills.run import DRILLS, Observer, run_drills
 
     if name is None or listing:
         rows = [(drill.name, drill.summary) for drill in DRILLS.values()]
@@ -145,7 +145,7 @@ def _restore(
     extra_vars: tuple[str, ...],
 ) -> Report:
     from provision.cli.console import open_output
-    from provision.cluster.drills.drill import Drill
+    from provision.cluster.commands.drills.drill import Drill
     from provision.data.drill import drill_restore
     from provision.data.rebuilding import START_TIMEOUT
 
@@ -179,7 +179,7 @@ def _find(name: str, drills: Any) -> Drill:
 
 def _recording_observer(observer: Observer, record: CommandRecord) -> Observer:
     """Return an observer that also records everything for --html."""
-    from provision.cluster.drills.run import Observer
+    from provision.cluster.commands.drills.run import Observer
     from provision.report.record import CheckRecord, DrillRecord
 
     def begin(drill: Drill) -> None:
@@ -210,7 +210,7 @@ def _show_moment(moment: Moment) -> None:
 
 
 def _show_report(report: Report) -> None:
-    from provision.cluster.data.last_backup import without
+    from provision.cluster.nodes.data.last_backup import without
 
     click.echo()
     rows = []

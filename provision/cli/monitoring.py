@@ -40,7 +40,7 @@ def install(ctx: click.Context, /, node: str | None) -> None:
     add or remove nodes.
     """
     from provision.cluster.commands.monitoring import plan_installation
-    from provision.cluster.operation import Operation
+    from provision.cluster.steps.operation import Operation
 
     host = change_cluster(ctx, Operation, lambda operation: plan_installation(operation, node))
     click.echo(

@@ -20,14 +20,14 @@ from provision.cli.operation import (
     open_operation,
 )
 from provision.cli.output import table
-from provision.cluster.act.steps import Step
+from provision.cluster.steps.step import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
+    from provision.cluster.model.changes import Effect
     from provision.cluster.nodes.planning import Plan
-    from provision.cluster.operation import Operation
-    from provision.cluster.survey.changes import Effect
-    from provision.cluster.survey.consent import Consent
+    from provision.cluster.steps.consent import Consent
+    from provision.cluster.steps.operation import Operation
 
 node_argument = click.argument("node", metavar="NODE", shell_complete=complete_nodes)
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
@@ -60,7 +60,7 @@ def command() -> None:
 def ls(ctx: click.Context, /, as_json: bool) -> None:
     """List nodes with their roles, state, and tasks."""
     from provision.cluster.nodes.listing import rows
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
 
     with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
         nodes = rows(operation)
@@ -154,7 +154,7 @@ def _change(
         evacuate: first move the data off the node, and wait for so many seconds per service.
         removal: the consent to the node's removal. Other changes ask only on a terminal.
     """
-    from provision.cluster.operation import Operation
+    from provision.cluster.steps.operation import Operation
     from provision.data.commands import evacuation
 
     def steps(operation: Operation) -> list[Step]:

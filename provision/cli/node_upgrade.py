@@ -12,7 +12,7 @@ import click
 
 from provision.cli.context import Settings, common_options, complete_nodes, settings
 from provision.cli.operation import change_cluster, consent, delete_volumes_option, gated
-from provision.cluster.act.steps import Step
+from provision.cluster.steps.step import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def command(
     """
     from provision.cluster.nodes import upgrade
     from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook
-    from provision.cluster.operation import Operation
+    from provision.cluster.steps.operation import Operation
     from provision.cluster.swarm.upgrade import steps_before_plan
 
     approval = consent(yes=yes, delete_volumes=delete_volumes)
@@ -96,7 +96,7 @@ def _hosts(common: Settings, cluster: Cluster, file: Path, names: Sequence[str])
 def _play(common: Settings, cluster: Cluster, file: Path, name: str) -> int:
     from provision.cli import play
     from provision.cli.testing.runners import invoke
-    from provision.cluster.gate.lock import awaiting_children
+    from provision.cluster.executor.lock import awaiting_children
 
     copy = replace(common)
     copy.workspace = common.workspace

@@ -15,10 +15,10 @@ from provision.cli.context import settings
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
-    from provision.cluster.act.steps import Step
     from provision.cluster.cluster import Cluster
-    from provision.cluster.operation import Operation
-    from provision.cluster.survey.consent import Consent
+    from provision.cluster.steps.consent import Consent
+    from provision.cluster.steps.operation import Operation
+    from provision.cluster.steps.step import Step
 
     Kind = TypeVar("Kind", bound=Operation)
 
@@ -37,7 +37,7 @@ def gated(function: Callable[..., Any]) -> Callable[..., Any]:
 
     @wraps(function)
     def run(*arguments: Any, **options: Any) -> Any:
-        from provision.cluster.gate.caller import Caller, DryRunFinished, calling
+        from provision.cluster.executor.caller import Caller, DryRunFinished, calling
 
         ctx = click.get_current_context()
         selection = settings(ctx)
@@ -77,7 +77,7 @@ def change_cluster(
     """
     from provision.cli.console import open_output
     from provision.cluster.credentials import consul_tls
-    from provision.cluster.gate.executor import Execution, execute
+    from provision.cluster.executor.execution import Execution, execute
     from provision.cluster.node_variables import require_readable
 
     def steps(execution: Execution) -> Sequence[Step]:
@@ -107,7 +107,7 @@ def change_services(
     consent: Consent | None = None,
 ) -> Any:
     """Run steps that change only services and images, and that lock their stacks themselves."""
-    from provision.cluster.gate.executor import execute_as_guest
+    from provision.cluster.executor.execution import execute_as_guest
 
     cluster = open_cluster(ctx)
     return execute_as_guest(cluster.store, plan(cluster), check=check, consent=consent)
@@ -152,7 +152,7 @@ def open_operation(
 
 def consent(*, yes: bool, delete_volumes: bool = False, option: str = "--yes") -> Consent:
     """Return the user's consent from the options. It asks for the rest on a terminal."""
-    from provision.cluster.survey.consent import Consent
+    from provision.cluster.steps.consent import Consent
 
     asks = bool(sys.stdin and sys.stdin.isatty())
     if ctx := click.get_current_context(silent=True):

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from provision.cluster.gate import caller
-from provision.cluster.gate.other_project import OtherProject as OtherProject
-from provision.cluster.gate.other_project import (
+from provision.cluster.executor import caller
+from provision.cluster.executor.other_project import OtherProject as OtherProject
+from provision.cluster.executor.other_project import (
     Selection,
     guard,
     is_gone,

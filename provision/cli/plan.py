@@ -17,8 +17,8 @@ from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
+    from provision.cluster.commands.up.changes import Plan
     from provision.cluster.model.request import ClusterRequest
-    from provision.cluster.planning.proposal import Plan
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -102,7 +102,7 @@ def command(
     the volumes, containers and services that would stop, move or be deleted. Nothing changes, so
     --yes, --delete-volumes and --timeout have no effect.
     """
-    from provision.cluster.planning.plan import plan
+    from provision.cluster.commands.up.observe import plan
 
     name = settings(ctx).cluster
     request, arguments = up_arguments(ctx, options)
@@ -160,7 +160,7 @@ def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]
 
 def show_whole(name: str, plan: Plan) -> None:
     """Show a plan with its effects, addresses and warnings."""
-    from provision.cluster.act.steps import RESTART_NOTE
+    from provision.cluster.steps.step import RESTART_NOTE
 
     show(name, plan)
     for effect in plan.effects:

@@ -8,7 +8,7 @@ from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import change_cluster, consent, gated
 from provision.cli.output import steps
-from provision.cluster.act.steps import Step
+from provision.cluster.steps.step import Step
 
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -34,7 +34,7 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
     Use this when the other servers are permanently lost. Refuses while there is a quorum.
     """
     from provision.cluster.consul import plans, recover
-    from provision.cluster.operation import ConsulOperation
+    from provision.cluster.steps.operation import ConsulOperation
 
     def plan(operation: ConsulOperation) -> list[Step]:
         actions = plans.recovery(recover.observe(operation))
@@ -68,7 +68,7 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     Services, networks, configs, secrets, and workers are kept. The previous state is saved in the
     cluster's directory. Other remaining managers leave, and join again with `provision bootstrap`.
     """
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.cluster.swarm import recover, recovery_plan
 
     def plan(operation: SwarmOperation) -> list[Step]:
@@ -97,7 +97,7 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     The manager leaves the old swarm. Its outdated copy of the swarm's state and its swarm
     containers are removed. Refuses if it belongs to the recovered swarm, or to an unrelated one.
     """
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.cluster.swarm import recover, recovery_plan
 
     def plan(operation: SwarmOperation) -> list[Step]:

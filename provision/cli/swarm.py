@@ -21,7 +21,7 @@ from provision.cli.operation import (
 )
 from provision.cli.output import steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
-from provision.cluster.act.steps import Action, Step
+from provision.cluster.steps.step import Action, Step
 
 role_argument = click.argument(
     "role", type=click.Choice(["worker", "manager", "both"]), default="both"
@@ -40,7 +40,7 @@ def command() -> None:
 def _change(
     ctx: click.Context, planner: Callable[..., Sequence[Action[Any]]], *request: Any, **rules: Any
 ) -> Any:
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
 
     def plan(operation: SwarmOperation) -> list[Step]:
         return [step.bound(operation, terminal_only=True) for step in planner(operation, *request)]
@@ -60,7 +60,7 @@ def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
     Use them to join nodes that provision does not manage. Keep the manager token secret: anyone who
     has it can control the swarm.
     """
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.cluster.swarm.credentials import mask, read_tokens
 
     with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
@@ -189,7 +189,7 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     If the upgrade of a node fails, fix the cause and run this command again to continue.
     """
     from provision.access.swarm import answering_manager, members
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.cluster.swarm.upgrade import available, steps_before_plan, swarm_steps
 
     header, rows = ("NODE", "ROLE", "DOCKER", "CHANGES"), list[Sequence[str]]()
@@ -292,7 +292,7 @@ def restore(
     Tasks start on the nodes that have their volumes; the command names those that cannot.
     """
     from provision.cluster.images.steps import CopyImages
-    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.steps.operation import SwarmOperation
     from provision.cluster.swarm.backup import read_backup
     from provision.cluster.swarm.restore import plan_restore
 

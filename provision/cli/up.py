@@ -46,8 +46,8 @@ def command(ctx: click.Context, /, **options: Any) -> None:
 def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
     """Create or update the selected cluster, given the values of the command's options."""
     from provision.cli.console import open_output
-    from provision.cluster.gate import caller
-    from provision.cluster.survey.consent import Consent
+    from provision.cluster.executor import caller
+    from provision.cluster.steps.consent import Consent
     from provision.cluster.up import up
 
     name, options = settings(ctx).cluster, dict(values)

@@ -76,9 +76,9 @@ def command(
     The exit code is 0 if every check passes, otherwise 2. -v lists all checks and nodes.
     """
     from provision.cli.console import open_output
+    from provision.cluster.commands.sharing import origin as origins
     from provision.cluster.commands.status import repair
     from provision.cluster.commands.verify import verify
-    from provision.cluster.sharing import origin as origins
     from provision.machines.store import ClusterStore
     from provision.verify.results import findings_of
 

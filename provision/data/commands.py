@@ -10,10 +10,10 @@ from pathlib import Path
 
 from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
-from provision.cluster.act.steps import Action, Step
-from provision.cluster.operation import Operation
-from provision.cluster.placement import pins, returning
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.placement import pins, rejoin
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action, Step
 from provision.data import contents, observe
 from provision.data.contents import Backup, Entry, Item, Result
 from provision.data.image_lookup import with_images, with_registries
@@ -197,7 +197,7 @@ def _run(step: Action[Operation], operation: Operation, pinned: Collection[str])
     except BaseException:
         if journal.MOVE.exists(operation.cluster.store):
             with suppress(NoAnswer):  # The next command does it.
-                returning.label_homes(operation)
+                rejoin.label_homes(operation)
                 if pinned:
                     pins.release(operation, _UNPIN_TIMEOUT, only=pinned)
         raise

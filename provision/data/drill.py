@@ -16,15 +16,15 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from provision.cluster.act.steps import Action, Step
+from provision.cluster.commands.drills.drill import DrillCheck, Moment, Report
+from provision.cluster.commands.drills.last_restore import FOLDER, LastRestoreDrill
 from provision.cluster.commands.throwaway import throwaway
 from provision.cluster.connections import node_ssh
-from provision.cluster.drills.drill import DrillCheck, Moment, Report
-from provision.cluster.drills.last_restore import FOLDER, LastRestoreDrill
-from provision.cluster.gate import caller
-from provision.cluster.gate.executor import Execution, execute
+from provision.cluster.executor import caller
+from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.request import apply
-from provision.cluster.operation import Operation, convert_no_answer
+from provision.cluster.steps.operation import Operation, convert_no_answer
+from provision.cluster.steps.step import Action, Step
 from provision.data import copied_settings, drill_cluster
 from provision.data.contents import Backup
 from provision.data.rebuild_steps import AwaitServices, Rebuilding, SetUp

@@ -13,7 +13,7 @@ from typing import IO, cast
 from provision.agent.cluster import dump
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
-from provision.cluster.data import archives
+from provision.cluster.nodes.data import archives
 from provision.errors import MachineError
 from provision.terminal import clean
 

@@ -9,7 +9,7 @@ from provision.agent.docker.registries import full_name, registry_of
 from provision.agent.task import ModuleFailed
 from provision.cluster.connections.engines import engine_of
 from provision.cluster.images.availability import Fault, Resolved, ask_registry
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.data.inventory.images import references
 from provision.data.snapshot import Snapshot
 from provision.errors import ProvisionError

@@ -18,7 +18,7 @@ from provision.agent.cluster.data import STACK_FOLDERS
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.cluster.connections.engines import engine_of
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.data.inventory.mounts import can_be_saved
 from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts, included_targets, source_of
 from provision.errors import ProvisionError

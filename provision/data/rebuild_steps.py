@@ -11,18 +11,19 @@ from functools import partial
 from typing import Any, ClassVar
 
 from provision import whole_file
-from provision.cluster import journal, ownership
-from provision.cluster.act.steps import Action, Reach
-from provision.cluster.commands.bootstrap import bootstrap
+from provision.cluster import journal
+from provision.cluster.commands.bootstrap.command import bootstrap
+from provision.cluster.commands.up.changes import Proposal
 from provision.cluster.consul import backup as consul_backup
-from provision.cluster.data import repository_disks
-from provision.cluster.data.last_backup import LastBackup
-from provision.cluster.gate.executor import Execution, Kind
+from provision.cluster.executor.execution import Execution, Kind
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.operation import ConsulOperation, SwarmOperation
-from provision.cluster.planning.proposal import Proposal
-from provision.cluster.survey.changes import Effect
-from provision.cluster.survey.consent import Consent
+from provision.cluster.nodes.data import repository_disks
+from provision.cluster.nodes.data.last_backup import LastBackup
+from provision.cluster.steps import ownership
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import ConsulOperation, SwarmOperation
+from provision.cluster.steps.step import Action, Reach
 from provision.cluster.survey.interruption import of_engine
 from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.up import up

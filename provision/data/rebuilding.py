@@ -14,14 +14,14 @@ from typing import Any
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer
 from provision.cluster import journal
-from provision.cluster.act.creation import raise_failures
-from provision.cluster.act.steps import Step
-from provision.cluster.gate.executor import Execution, execute
+from provision.cluster.commands.up.changes import Proposal
+from provision.cluster.commands.up.observe import propose, require_creatable
+from provision.cluster.connections.each_machine import raise_failures
+from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.planning.plan import propose, require_creatable
-from provision.cluster.planning.proposal import Proposal
-from provision.cluster.survey.consent import Consent
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.look import surviving_disks
 from provision.data import copied_settings
 from provision.data.contents import Backup

@@ -22,8 +22,8 @@ from pathlib import Path
 from typing import IO, Any
 
 from provision import processes
-from provision.cluster.data import repository_disks
-from provision.cluster.data.last_backup import LastBackup, used_repositories
+from provision.cluster.nodes.data import repository_disks
+from provision.cluster.nodes.data.last_backup import LastBackup, used_repositories
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.installing import how_to_install
 from provision.machines.store import ClusterStore

@@ -15,11 +15,11 @@ from provision.agent.cluster.data_staging import create_folder
 from provision.agent.docker.convergence import STABLE_SECONDS
 from provision.agent.docker.service_state import is_job, is_periodic
 from provision.cluster.connections.engines import engine_errors, manager_of
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
-from provision.cluster.operation import SwarmOperation
-from provision.cluster.placement import returning, rules
+from provision.cluster.placement import rejoin, rules
 from provision.cluster.placement.updates import update
-from provision.cluster.survey.changes import Effect
+from provision.cluster.steps.operation import SwarmOperation
 from provision.cluster.swarm import restore as swarm_restore
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, latest_error
 from provision.cluster.swarm.recovery_steps import LeadAlone, PinToData
@@ -117,7 +117,7 @@ class Workloads:
         SetHomes(new_homes, labels={}).run(operation)
         old_labels = self._manifest["labels"]
         new_labels = {new: old_labels.get(old, {}) for old, new in self._successors.items()}
-        returning.save_labels(operation, new_labels)
+        rejoin.save_labels(operation, new_labels)
 
     def restore_swarm(
         self, operation: SwarmOperation, archive: bytes, manager: Node | None
@@ -210,7 +210,7 @@ class Workloads:
         """
         operation.progress("waiting for the services")
         engine = Homes.read(operation.view).engine
-        returning.reschedule(engine, self._expected_services(observe_swarm(operation)))
+        rejoin.reschedule(engine, self._expected_services(observe_swarm(operation)))
         startup = self._wait_until_stable(operation, timeout)
 
         warnings = {} if is_strict else self._tolerated_failures(startup)

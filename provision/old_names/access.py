@@ -19,7 +19,7 @@ from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.service_state import by_replica, can_end
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.errors import UsageError
 from provision.transport import become
 

@@ -13,18 +13,18 @@ from provision.cli.context import settings
 from provision.cli.operation import confirm
 from provision.cli.plan import show
 from provision.cluster.cluster import Cluster, requested_declaration
+from provision.cluster.commands.drills import choice
+from provision.cluster.commands.drills.leaders import FindLeader
 from provision.cluster.commands.monitoring import plan_installation, prometheus_of
-from provision.cluster.drills import choice
-from provision.cluster.drills.leaders import FindLeader
-from provision.cluster.leaders import consul_leader
+from provision.cluster.commands.up.changes import Plan, compare
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import apply
 from provision.cluster.model.shape import Shape, request_of
-from provision.cluster.operation import Operation
 from provision.cluster.placement import hold
-from provision.cluster.planning.proposal import Plan, compare
+from provision.cluster.steps.operation import Operation
+from provision.cluster.survey.leaders import consul_leader
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
-from provision.cluster.swarm.restart import restart_engines
+from provision.cluster.swarm.install import restart_engines
 from provision.errors import MachineError
 from provision.machines.store import ClusterState, ClusterStore
 from provision.runner.events import Event, HostFinished, Status, TaskStarted

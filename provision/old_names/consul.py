@@ -12,7 +12,7 @@ from provision.cluster.consul import backup, plans, rotate
 from provision.cluster.consul.recover import Remains
 from provision.cluster.consul.recover import observe as observe_remains
 from provision.cluster.consul.upgrade import observe as observe_installation
-from provision.cluster.operation import ConsulOperation
+from provision.cluster.steps.operation import ConsulOperation
 from provision.cluster.swarm import backup as swarm_backup
 from provision.errors import UsageError
 from provision.old_names.gate import run_actions

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from provision.access.homes import Home, Homes, Spec
-from provision.cluster.act.steps import Step
-from provision.cluster.operation import Operation
 from provision.cluster.placement import rules
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Step
 from provision.data import commands
 from provision.data.contents import Backup, Part
 from provision.data.planning.restore import Request

@@ -9,12 +9,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
-from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster
-from provision.cluster.gate import unfinished
-from provision.cluster.gate.executor import Execution, Planner, execute, guard_project
-from provision.cluster.operation import Operation
-from provision.cluster.survey.changes import Effect
+from provision.cluster.executor import unfinished
+from provision.cluster.executor.execution import Execution, Planner, execute, guard_project
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action, Reach, Step
 from provision.machines.driver import Progress
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool

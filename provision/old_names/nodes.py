@@ -9,15 +9,14 @@ from typing import Any
 
 from provision.access.homes import Homes
 from provision.access.view import Node
-from provision.cluster.act.steps import Step, carry_out
 from provision.cluster.cluster import Cluster
-from provision.cluster.common_steps import AwaitHealthy
 from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.data import saved_volumes
-from provision.cluster.gate.executor import Execution
+from provision.cluster.executor.execution import Execution
+from provision.cluster.model.changes import Effect
 from provision.cluster.nodes.commands import membership_plan
+from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.machine_steps import Start
 from provision.cluster.nodes.observe import observe, observe_member
 from provision.cluster.nodes.planning import (
@@ -29,13 +28,14 @@ from provision.cluster.nodes.planning import (
 )
 from provision.cluster.nodes.snapshot import ClusterState, Snapshot
 from provision.cluster.nodes.steps import Drain, Leave
-from provision.cluster.operation import Operation
+from provision.cluster.steps.common import AwaitHealthy
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Step, carry_out
 from provision.cluster.survey import effects
-from provision.cluster.survey.changes import Effect
-from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
-from provision.cluster.swarm import aftercare, departure
+from provision.cluster.swarm import departure, overlay_repair
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.commands import evacuation
 from provision.errors import UsageError
@@ -139,7 +139,7 @@ def converge(operation: Operation, parts: list[str]) -> None:
         operation.play(part)
         AwaitHealthy("consul" if part == "consul" else "swarm").run(operation)
     if "swarm" in parts:
-        aftercare.mend_networks(operation)
+        overlay_repair.mend_networks(operation)
 
 
 def forget(cluster: Cluster, machine: str) -> None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from provision.access.view import Node
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import backup, recover, recovery_plan, recovery_steps
 from provision.cluster.swarm.restore import plan_restore

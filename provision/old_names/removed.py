@@ -14,7 +14,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.cluster.nodes.former_servers import Departure, commands_to_leave, leaving_parts
-from provision.cluster.ownership import require_owner
+from provision.cluster.steps.ownership import require_owner
 from provision.cluster.survey import owner
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.look import look

@@ -23,7 +23,7 @@ from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cli.output import progress as show_progress
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
-from provision.cluster.gate.lock import Lock
+from provision.cluster.executor.lock import Lock
 from provision.cluster.images.names import is_version_of
 from provision.cluster.images.source import ImageSource
 from provision.compose.stack import Stack

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from provision.access.swarm import answering_manager, members
 from provision.access.view import ClusterView, Node
-from provision.cluster.operation import Operation
 from provision.cluster.placement.updates import replace_tasks
+from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order
 from provision.cluster.swarm import commands

@@ -9,11 +9,11 @@ from typing import Any
 
 from provision.agent.docker.registries import login_header, registry_of
 from provision.agent.docker.stack import stack_result
-from provision.cluster.act.steps import CheckableAction
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.source import ImageSource
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.step import CheckableAction
 from provision.compose.stack import Stack
 from provision.errors import ProvisionError
 from provision.stacks.executor import execute

@@ -15,11 +15,11 @@ from provision.access.swarm import node_name
 from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.machine import shell_env
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.connections.reach import shell
-from provision.cluster.machine import shell_env
 from provision.errors import TaskFailed, UsageError
 from provision.stacks.pushed_builds import image_for_forced_update
 from provision.terminal import clean

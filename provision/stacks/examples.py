@@ -13,7 +13,6 @@ from pathlib import Path
 from provision.access.swarm import node_name
 from provision.agent.docker.images import find_image
 from provision.agent.task import ModuleFailed
-from provision.cluster.act.steps import Action, CheckableAction
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.availability import ask_registry
@@ -23,6 +22,7 @@ from provision.cluster.images.push import LineProgress, nodes_without, push
 from provision.cluster.images.source import archive_source
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import FILE
+from provision.cluster.steps.step import Action, CheckableAction
 from provision.compose.stack import Stack
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.resources import resource

@@ -8,12 +8,12 @@ from dataclasses import replace
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
-from provision.cluster.gate import caller
-from provision.cluster.gate.executor import guard_project
-from provision.cluster.gate.lock import stack_locked
-from provision.cluster.gate.other_project import OtherProject, warn_of
+from provision.cluster.executor import caller
+from provision.cluster.executor.execution import guard_project
+from provision.cluster.executor.lock import stack_locked
+from provision.cluster.executor.other_project import OtherProject, warn_of
 from provision.cluster.images.source import ImageSource
-from provision.cluster.operation import convert_no_answer
+from provision.cluster.steps.operation import convert_no_answer
 from provision.errors import TaskFailed
 from provision.stacks import observe
 from provision.stacks.nodes import Nodes

@@ -24,8 +24,8 @@ from provision.agent.docker.images import content_of
 from provision.agent.docker.networks import in_swarm
 from provision.agent.docker.stack_parts import KEEPS_LABEL, stack_objects
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.bake import bake
 from provision.cluster.connections.engines import manager_of
-from provision.cluster.images.bake import bake
 from provision.cluster.images.names import add_name, is_version_of, version_name
 from provision.cluster.placement.updates import set_labels
 from tests.software import DEBIAN

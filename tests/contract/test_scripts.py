@@ -16,8 +16,8 @@ from provision.verify.checks import consul, monitoring
 from tests import platform_images
 from tests.differential.scenarios import on_platforms, platform
 from tests.integration.ci.test_throwaway import provision
+from tests.simulator.fixtures import lab, tools, unformed  # noqa: F401 - fixtures
 from tests.unit.roles.test_consul import value as consul_setting
-from tests.unit.safeguards.conftest import lab, tools, unformed  # noqa: F401 - fixtures
 
 # ruff: noqa: F811 - the tests' arguments name these fixtures
 
@@ -128,7 +128,9 @@ def test_a_person_is_locked_out_although_consul_cannot_rotate_its_secrets(unform
         assert cluster.spec
         consul_tls.ensure(cluster)
         docker_tls.ensure(cluster)
-    monkeypatch.setattr("provision.cluster.sharing.access._check_nodes", lambda *_, **__: [])
+    monkeypatch.setattr(
+        "provision.cluster.commands.sharing.access._check_nodes", lambda *_, **__: []
+    )
     lab.run("cluster grant ann")
     lab.failing_checks.append(consul.leader.name)
     lab.events.clear()

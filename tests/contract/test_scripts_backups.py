@@ -18,12 +18,13 @@ import pytest
 
 from provision.data import contents, restic
 from provision.inventory.vault import Vault
-from tests.unit.safeguards import conftest, engine, test_dumps
-from tests.unit.safeguards.lab import DB
+from tests.simulator import engine, fixtures
+from tests.simulator.lab import DB
+from tests.unit.safeguards import test_dumps
 from tests.unit.safeguards.test_dumps import saved_dumps, with_dump
 
-tools, unformed, lab, shop = conftest.tools, conftest.unformed, conftest.lab, conftest.shop
-repository, container = conftest.repository, test_dumps.container
+tools, unformed, lab, shop = fixtures.tools, fixtures.unformed, fixtures.lab, fixtures.shop
+repository, container = fixtures.repository, test_dumps.container
 
 pytestmark = pytest.mark.usefixtures("repository")
 
@@ -201,7 +202,7 @@ def test_a_node_is_replaced_without_a_large_folder_whose_loss_is_approved(shop, 
 
 def test_a_program_imports_the_modules_of_backups(shop, repository):
     from provision.cluster.backups.contents import Backup, entries
-    from provision.cluster.data.restic import LastBackup, Repository, location
+    from provision.cluster.nodes.data.restic import LastBackup, Repository, location
 
     shop.run("cluster backup")
     place = Repository(location(shop.store, None), "password")

@@ -16,7 +16,7 @@ from provision.cluster.placement.updates import update
 from provision.errors import MachineError, TaskFailed
 from provision.stacks import builds, docker_client, examples
 from provision.stacks.example_images import OFFICIAL_TRAEFIK
-from tests.unit.safeguards.conftest import lab, tools, unformed  # noqa: F401
+from tests.simulator.fixtures import lab, tools, unformed  # noqa: F401
 from tests.unit.safeguards.test_dry_runs import pack
 from tests.unit.safeguards.test_versions import after_a_crash
 

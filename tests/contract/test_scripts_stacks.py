@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster.gate.other_project import OtherProject
-from tests.unit.safeguards.conftest import lab, shop, tools, unformed
-from tests.unit.safeguards.lab import DB
+from provision.cluster.executor.other_project import OtherProject
+from tests.simulator.fixtures import lab, shop, tools, unformed
+from tests.simulator.lab import DB
 
 __all__ = ["lab", "shop", "tools", "unformed"]
 
@@ -98,7 +98,7 @@ def test_prune_replaces_alike_services_whose_anonymous_volumes_are_empty(lab):
 def test_an_application_prunes_its_stack_from_its_own_repository(lab, monkeypatch):
     other = OtherProject(lab.store, lab.folder, is_apart=False)
     monkeypatch.setattr(OtherProject, "of", lambda store: other)
-    monkeypatch.setattr("provision.cluster.gate.other_project.is_meant", lambda *_: False)
+    monkeypatch.setattr("provision.cluster.executor.other_project.is_meant", lambda *_: False)
     lab.deploy(web=WEB)
     lab.deploy(web=WEB, cron={"image": "cron:1"})
     assert "belongs to the project" in lab.run(f"{lab.compose(web=WEB)} --prune")

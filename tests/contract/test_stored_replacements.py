@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
+from tests.simulator.fixtures import lab, tools, unformed  # noqa: F401 - fixtures
 from tests.stored.recordings import DATA, REPLACEMENT, VALUE, WITH_REPLACEMENT, WORKER, WORKER_STACK
-from tests.unit.safeguards.conftest import lab, tools, unformed  # noqa: F401 - fixtures
 
 # ruff: noqa: F811 - the tests' arguments name these fixtures
 

@@ -1,3 +1,3 @@
-from tests.unit.safeguards.conftest import tools, unformed
+from tests.simulator.fixtures import tools, unformed
 
 __all__ = ["tools", "unformed"]

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster.images.bake import bake
+from provision.cluster.commands.bake import bake
 from provision.errors import ProvisionError
 from provision.machines.docker.driver import DockerDriver
 from provision.machines.driver import ClusterSpec, Endpoint, MachineSpec
@@ -35,7 +35,7 @@ FILE_ORDER = (
     "integration/online/",
     "integration/cluster/monitoring/",
     "integration/cluster/test_ansible_playbook",
-    "integration/cluster/drills/",
+    "integration/cluster/commands/drills/",
     "compat/test_cases",
     "integration/cluster/consul/",
     "integration/cluster/swarm/",
@@ -44,10 +44,10 @@ FILE_ORDER = (
     "compat/test_shipped_playbooks",
     "integration/agent/docker/",
     "integration/cluster/test_main_job",
-    "integration/cluster/machine/",
+    "integration/cluster/commands/machine/",
     "integration/machines/test_remote_engine",
     "integration/cluster/test_upgrade",
-    "integration/cluster/sharing/",
+    "integration/cluster/commands/sharing/",
     "integration/ci/",
     "integration/cluster/cluster_store/",
     "integration/cluster/",

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.drills.writers import KvWriter
+from provision.cluster.commands.drills.writers import KvWriter
 from provision.errors import ProvisionError
 from provision.verify.checks.base import ClusterView, Finding, Node
 

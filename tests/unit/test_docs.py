@@ -108,9 +108,10 @@ def test_example_of_a_role_is_valid(
 
 
 def test_each_message_on_the_page_of_errors_is_in_the_source() -> None:
+    packages = "access agent/packages cli cluster machines stacks transport verify"
     texts = "\n".join(
         node.value
-        for package in ("access", "cli", "cluster", "machines", "stacks", "transport", "verify")
+        for package in packages.split()
         for file in (ROOT / "provision" / package).rglob("*.py")
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8")))
         if isinstance(node, ast.Constant) and isinstance(node.value, str)

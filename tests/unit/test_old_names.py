@@ -12,8 +12,8 @@ from types import SimpleNamespace
 import pytest
 
 from provision import deprecation, old_names
-from provision.cluster import old_up
-from provision.cluster.operation import Operation
+from provision.cluster.commands.up import old_arguments
+from provision.cluster.steps.operation import Operation
 from provision.cluster.up import Up, up
 from provision.errors import Location, UsageError, nearest
 from provision.inventory import Group, Host, load_inventory
@@ -131,7 +131,7 @@ def test_up_accepts_its_old_arguments(tmp_path: Path) -> None:
 def test_the_old_callbacks_of_up_get_progress_and_events() -> None:
     lines, received = [], []
     arguments = {"say": lambda *line: lines.append(line), "subscribers": [received.append]}
-    old_up.convert(arguments)
+    old_arguments.convert(arguments)
     event = events.Warned(message="careful")
     with arguments["output"].phase("Machines") as phase:
         phase.progress("n1", "created")

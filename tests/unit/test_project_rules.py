@@ -196,6 +196,6 @@ def test_only_actions_build_the_steps_of_the_executor() -> None:
     builders = set()
     for file in (ROOT / "provision").rglob("*.py"):
         text = file.read_text(encoding="utf-8")
-        if "provision.cluster.act" in text and re.search(r"(?<!class )\bStep\(", text):
+        if "provision.cluster.steps" in text and re.search(r"(?<!class )\bStep\(", text):
             builders.add(file.parent if file.parent.name == "old_names" else file)
     assert builders == {ROOT / "provision" / "old_names"}

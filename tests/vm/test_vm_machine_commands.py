@@ -1,7 +1,7 @@
 """Run `provision machine` commands on a VM, as users of docker-machine do.
 
-tests/integration/cluster/machine tests every option on container nodes. The tests in this file
-cover behavior that depends on the driver. They share the last machine.
+tests/integration/cluster/commands/machine tests every option on container nodes. The tests in this
+file cover behavior that depends on the driver. They share the last machine.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Keep the locks of commands as configs in the swarm. ``provision.cluster.gate.lock`` uses them."""
+"""Keep the locks of commands as configs in the swarm. ``cluster.executor.lock`` uses them."""
 
 from __future__ import annotations
 

@@ -27,9 +27,9 @@ from provision.cli.deprecated.alias import alias, find_service, manager
 from provision.cli.deprecated.update_options import apply_settings, setting_options
 from provision.cli.operation import change_services, gated, open_cluster
 from provision.cli.output import progress
-from provision.cluster.act.steps import Action
-from provision.cluster.survey.changes import Effect
-from provision.cluster.survey.consent import Consent
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.step import Action
 from provision.errors import TaskFailed, UsageError
 from provision.terminal import clean
 
@@ -40,7 +40,7 @@ Spec = dict[str, Any]
 def _locked_manager() -> Iterator[Engine]:
     """Connect to a manager, and keep commands that change nodes out."""
     from provision.cluster.connections.engines import engine_errors
-    from provision.cluster.gate.lock import stack_locked
+    from provision.cluster.executor.lock import stack_locked
 
     ctx = click.get_current_context()
     if context.settings(ctx).check:

@@ -65,7 +65,7 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
     single node: no keys, certificates, machine ID, or logs.
     """
     from provision.cli.console import open_output
-    from provision.cluster.images.bake import bake as build_image
+    from provision.cluster.commands.bake import bake as build_image
     from provision.cluster.project.project_roles import copies_in
 
     with open_output(ctx) as output:
@@ -98,7 +98,7 @@ def rm(images: tuple[str, ...]) -> None:
 @common_options
 def prune() -> None:
     """Remove all node images that no machine uses."""
-    from provision.cluster.images.bake import remove_abandoned
+    from provision.cluster.commands.bake import remove_abandoned
     from provision.machines.baked_image import node_images, remove
     from provision.machines.docker.engine import Engine
 

@@ -57,14 +57,14 @@ def push(
     Services stay on their earlier build until you deploy their stack, or run `provision docker
     service update --force SERVICE`.
     """
-    from provision.cluster.act.steps import Step
     from provision.cluster.cluster import Cluster
-    from provision.cluster.gate.executor import execute_as_guest
-    from provision.cluster.gate.lock import nodes_locked
+    from provision.cluster.executor.execution import execute_as_guest
+    from provision.cluster.executor.lock import nodes_locked
     from provision.cluster.images.push import Pushed, nodes_of
     from provision.cluster.images.registry import registry_of
     from provision.cluster.images.source import ImageSource, image_sources
     from provision.cluster.images.steps import PushImages
+    from provision.cluster.steps.step import Step
     from provision.stacks.pushed_builds import record_push
 
     if to_registry and (force or pattern != "all"):
@@ -280,7 +280,7 @@ def registry(
     The registry uses TLS, and only the cluster's nodes have access to it.
     """
     from provision.cli.console import open_output
-    from provision.cluster.images import registry as registries
+    from provision.cluster.commands import registry as registries
 
     cluster = settings(ctx).cluster
     with open_output(ctx) as output:

@@ -61,11 +61,11 @@ def scp(
 
     SOURCE and TARGET are local paths or MACHINE:PATH.
     """
+    from provision.cluster.commands.machine.transfer import copy_command
     from provision.cluster.connections import platforms
     from provision.cluster.connections.login_choice import fall_back
     from provision.cluster.connections.node_ssh import NO_CONNECTION
     from provision.cluster.connections.reach import run
-    from provision.cluster.machine.transfer import copy_command
     from provision.machines.store import ClusterStore
 
     store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
@@ -100,8 +100,8 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
     Symbolic links in the folder point to files on this computer. Do not follow them if untrusted
     users can write to the folder.
     """
+    from provision.cluster.commands.machine.transfer import mount_command, remote, unmount_command
     from provision.cluster.connections.reach import run
-    from provision.cluster.machine.transfer import mount_command, remote, unmount_command
 
     remote_path = remote(source)
     if remote_path is None:
@@ -147,8 +147,8 @@ def env(
       docker info
       eval "$(provision env --unset --close)"
     """
+    from provision.cluster.commands.machine import shell_env
     from provision.cluster.connections.reach import require_engine
-    from provision.cluster.machine import shell_env
     from provision.machines.driver import ENGINE_PORT
 
     if close:
@@ -202,8 +202,8 @@ def config(ctx: click.Context, /, name: str | None) -> None:
     Examples:
       docker $(provision machine config swarm-node-1) ps
     """
+    from provision.cluster.commands.machine.shell_env import engine_url
     from provision.cluster.credentials import docker_tls
-    from provision.cluster.machine.shell_env import engine_url
 
     machine = find_machine(ctx, name)
     files = docker_tls.client_files(machine.cluster, machine.name)

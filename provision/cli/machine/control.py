@@ -81,7 +81,7 @@ def rm(
 
     An adopted server is only removed from the cluster, and does not change.
     """
-    from provision.cluster.machine.lifecycle import remove_all
+    from provision.cluster.commands.machine.lifecycle import remove_all
 
     if not names:
         raise UsageError(
@@ -99,7 +99,7 @@ def rm(
 @gated
 def provision(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Set up Docker on machines again."""
-    from provision.cluster.machine.lifecycle import provision
+    from provision.cluster.commands.machine.lifecycle import provision
 
     with open_output(ctx) as output:
         provision(find_machines(ctx, names), progress=output.progress, subscribers=[output])
@@ -115,7 +115,7 @@ def upgrade(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 
     Installs the newest version in each machine's package source.
     """
-    from provision.cluster.machine.lifecycle import upgrade
+    from provision.cluster.commands.machine.lifecycle import upgrade
 
     with open_output(ctx) as output:
         upgrade(find_machines(ctx, names), progress=output.progress, subscribers=[output])
@@ -140,7 +140,7 @@ def regenerate_certs(
 
     Docker restarts on each machine that gets a new certificate, together with its containers.
     """
-    from provision.cluster.machine.lifecycle import regenerate
+    from provision.cluster.commands.machine.lifecycle import regenerate
 
     machines = find_machines(ctx, names)
     answers = consent(yes=force, delete_volumes=force, option="--force")
@@ -155,7 +155,7 @@ def regenerate_certs(
 
 
 def _start(ctx: click.Context, names: tuple[str, ...], *, stop_first: bool) -> None:
-    from provision.cluster.machine.lifecycle import start
+    from provision.cluster.commands.machine.lifecycle import start
 
     with open_output(ctx) as output:
         machines = find_machines(ctx, names)
@@ -163,6 +163,6 @@ def _start(ctx: click.Context, names: tuple[str, ...], *, stop_first: bool) -> N
 
 
 def _stop(ctx: click.Context, names: tuple[str, ...], *, kill: bool) -> None:
-    from provision.cluster.machine.lifecycle import stop
+    from provision.cluster.commands.machine.lifecycle import stop
 
     stop(find_machines(ctx, names), kill=kill, progress=progress)

@@ -137,8 +137,8 @@ def create(ctx: click.Context, /, **options: Any) -> None:
     """
     from provision.cli.console import open_output
     from provision.cli.other_project import admit_machine
+    from provision.cluster.commands.machine.create import create
     from provision.cluster.connections.machine_lookup import OWN_CLUSTER
-    from provision.cluster.machine.create import create
 
     common = settings(ctx)
     cluster = common.named or OWN_CLUSTER
@@ -163,8 +163,8 @@ def create(ctx: click.Context, /, **options: Any) -> None:
 
 
 def _machine_options(options: Mapping[str, Any]) -> Any:
-    from provision.cluster.machine.create import MachineOptions
-    from provision.cluster.machine.engine_options import engine_variables
+    from provision.cluster.commands.machine.create import MachineOptions
+    from provision.cluster.commands.machine.engine_options import engine_variables
 
     server = {
         option: str(options[key])

@@ -14,8 +14,8 @@ from provision.cli.output import table
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
+    from provision.cluster.commands.machine.view import Row
     from provision.cluster.connections.machine_lookup import ClusterMachine
-    from provision.cluster.machine.view import Row
 
 _COLUMNS = {
     "NAME": "Name",
@@ -57,7 +57,7 @@ def ls(
 
     Lists the machines of all clusters, unless you set --cluster.
     """
-    from provision.cluster.machine.view import rows
+    from provision.cluster.commands.machine.view import rows
 
     machines = _matching_machines(ctx, filters)
     if quiet:
@@ -75,8 +75,8 @@ def ls(
 
 
 def _matching_machines(ctx: click.Context, filters: Sequence[str]) -> list[ClusterMachine]:
+    from provision.cluster.commands.machine.view import filtered
     from provision.cluster.connections.machine_lookup import all_machines
-    from provision.cluster.machine.view import filtered
 
     common = settings(ctx)
     return filtered(
@@ -85,7 +85,7 @@ def _matching_machines(ctx: click.Context, filters: Sequence[str]) -> list[Clust
 
 
 def _print_with_template(rows: Sequence[Row], template: str) -> None:
-    from provision.cluster.machine.view import aligned, render
+    from provision.cluster.commands.machine.view import aligned, render
 
     row_template = template.removeprefix("table ")
     lines = [render(row_template, row.fields()) for row in rows]
@@ -120,7 +120,7 @@ def url(ctx: click.Context, /, name: str | None, timeout: float | None) -> None:
 
     If this machine cannot reach the Engine's port, the URL is that of a background tunnel.
     """
-    from provision.cluster.machine.shell_env import engine_url
+    from provision.cluster.commands.machine.shell_env import engine_url
 
     click.echo(engine_url(find_machine(ctx, name)))
 
@@ -134,7 +134,7 @@ def active(ctx: click.Context, /, timeout: float | None) -> int:
 
     This depends on DOCKER_HOST and DOCKER_CONTEXT.
     """
-    from provision.cluster.machine.view import is_active
+    from provision.cluster.commands.machine.view import is_active
 
     for machine in _matching_machines(ctx, ()):
         if is_active(machine):
@@ -150,7 +150,7 @@ def active(ctx: click.Context, /, timeout: float | None) -> int:
 @click.pass_context
 def status(ctx: click.Context, /, name: str | None) -> None:
     """Print the state of a machine: Running, Stopped, Error, or Not Found."""
-    from provision.cluster.machine.view import state
+    from provision.cluster.commands.machine.view import state
 
     state_name, detail = state(find_machine(ctx, name))
     click.echo(state_name)
@@ -167,7 +167,7 @@ def status(ctx: click.Context, /, name: str | None) -> None:
 @click.pass_context
 def inspect(ctx: click.Context, /, name: str | None, template: str | None) -> None:
     """Print detailed information about a machine, as JSON or with a template."""
-    from provision.cluster.machine.view import inspection, render
+    from provision.cluster.commands.machine.view import inspection, render
 
     document = inspection(find_machine(ctx, name))
     click.echo(render(template, document) if template else json.dumps(document, indent=4))

@@ -17,7 +17,7 @@ from provision.cli.output import heading
 from provision.cli.testing.runners import invoke
 from provision.cli.variables import cluster_extra_vars
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.bootstrap import bootstrap
+from provision.cluster.commands.bootstrap.command import bootstrap
 from provision.machines.store import ClusterStore
 from provision.report.record import CommandRecord
 from provision.terminal import clean

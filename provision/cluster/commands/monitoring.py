@@ -9,15 +9,15 @@ from pathlib import Path
 
 from provision.access.swarm import answering_manager
 from provision.access.view import NoAnswer, Node
-from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
-from provision.cluster.data import last_backup
+from provision.cluster.model.changes import Effect
 from provision.cluster.node_variables import declared_variables
-from provision.cluster.operation import Operation
-from provision.cluster.planning import engines
+from provision.cluster.nodes.data import last_backup
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action, Step
 from provision.cluster.survey import docker
-from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.look import look
+from provision.cluster.swarm import expected_restarts
 from provision.cluster.swarm.restart_steps import ConfigureEngines
 from provision.errors import MachineError, UsageError
 from provision.located import dump_data, plain_yaml
@@ -85,11 +85,11 @@ def plan_installation(operation: Operation, node: str | None) -> list[Step]:
     has_consul = cluster.has_consul
     operation.require(consul.CHECKS[:1] if has_consul else swarm.CHECKS[:1])
     monitored = replace(cluster, variables={**cluster.variables, "monitoring": True})
-    survey = look(monitored, operation.sessions, parts=engines.PARTS)
+    survey = look(monitored, operation.sessions, parts=expected_restarts.PARTS)
     if any(answer.docker.get("conflicts") for answer in survey.nodes.values()):
         docker.refuse(monitored, survey)
     previous = _read_variables(cluster.store).get("monitoring_host")
-    expected = engines.restarts(survey, everywhere=not previous)
+    expected = expected_restarts.restarts(survey, everywhere=not previous)
     if previous and previous != host.name:
         expected += [Effect("stop", "program", "Prometheus", str(previous), "its metrics stay")]
     variables = {} if has_consul else {"monitoring_hosts": "all"}

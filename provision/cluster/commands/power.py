@@ -10,23 +10,23 @@ from typing import Any
 
 from provision import grouping
 from provision.access.view import Finding
-from provision.cluster import ownership, servers
-from provision.cluster.act import late_lock
-from provision.cluster.act.steps import Action, Reach, Step
+from provision.cluster import servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands import repair, status
 from provision.cluster.credentials import consul_tls
-from provision.cluster.gate.executor import Execution, execute
+from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.machine_steps import Start
 from provision.cluster.nodes.planning import plan_stop
 from provision.cluster.nodes.snapshot import Snapshot
-from provision.cluster.operation import Operation
-from provision.cluster.placement import pins, returning
+from provision.cluster.placement import pins, rejoin
+from provision.cluster.steps import late_lock, ownership
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action, Reach, Step
 from provision.cluster.survey import owner
-from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
-from provision.cluster.swarm import aftercare, autolock
+from provision.cluster.swarm import autolock, overlay_repair
 from provision.cluster.swarm.restart import resume, unlock_and_repair
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import MachineState
@@ -223,16 +223,16 @@ def _wait_until_healthy(
         wait(consul.checks(cluster.consul))
     if has_swarm:
         late_lock.take()  # Stopped managers could not store it, and services change from here on.
-        aftercare.mend_networks(operation)
-        returning.label_homes(operation)
-        aftercare.revive_services(operation)
+        overlay_repair.mend_networks(operation)
+        rejoin.label_homes(operation)
+        overlay_repair.revive_services(operation)
         pins.release(operation, timeout)
         wait([services.replicas])
         wait([services.restarts], min(timeout, _CRASH_TIMEOUT))
     parts = {"Consul": has_consul, "swarm": has_swarm, "services": has_swarm}
     output.result = ", ".join(part for part in parts if parts[part]) or "nothing is formed yet"
     if not unformed and len(members) == len(rows):
-        if returning.warn_of_waiting(operation):
+        if rejoin.warn_of_waiting(operation):
             return "provision status", "show the services that wait for their data"
         return None
     rows = status.ask_nodes(operation.view, status.node_rows(cluster))

@@ -16,8 +16,9 @@ from provision.access.view import Finding, Node
 from provision.agent.cluster import health
 from provision.agent.cluster.restart import begin
 from provision.cluster.node_variables import setting
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm import autolock, restart
+from provision.cluster.swarm.install import configure
 from provision.cluster.swarm.state import read_identity
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
@@ -68,7 +69,7 @@ def start_failed(operation: Operation, program: str, start: Collection[str] = ()
             if paths is not None:
                 _restart(operation, trouble, paths)
         if names := [trouble.node.name for trouble, _ in todo if _needs_install(trouble)]:
-            restart.configure(operation, "docker" if program == "docker" else "install", names)
+            configure(operation, "docker" if program == "docker" else "install", names)
     for trouble in (trouble for trouble in troubles if trouble.obstacle):
         operation.progress(f"warning: {trouble.obstacle}")
     return troubles

@@ -15,26 +15,26 @@ from provision.access.homes import Homes, Layout, data_of, find_copies, read_onl
 from provision.access.view import NoAnswer, Node
 from provision.agent.docker.engine_api import segment
 from provision.agent.docker.images import content_of
-from provision.cluster.act.creation import check_prepare
-from provision.cluster.act.steps import Action, Step
-from provision.cluster.commands.bootstrap import bootstrap, require_valid_settings
-from provision.cluster.data import replacement, saved_volumes
-from provision.cluster.data.cargo import Cargo, find_data, measure
-from provision.cluster.data.saved_volumes import SavedVolumes
-from provision.cluster.gate.executor import Execution, execute
+from provision.cluster.commands.bootstrap.command import bootstrap, require_valid_settings
+from provision.cluster.commands.up.command import up
+from provision.cluster.commands.up.observe import refuse_lost_keys
+from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name
+from provision.cluster.nodes.creation import check_prepare
+from provision.cluster.nodes.data import replacement, saved_volumes
+from provision.cluster.nodes.data.saved_volumes import SavedVolumes
+from provision.cluster.nodes.data.selection import Cargo, find_data, measure
 from provision.cluster.nodes.observe import observe
 from provision.cluster.nodes.planning import CANCEL_HINT, plan_replacement
-from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.placement import returning
-from provision.cluster.planning.plan import refuse_lost_keys
+from provision.cluster.placement import rejoin
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import Operation, convert_no_answer
+from provision.cluster.steps.step import Action, Step
 from provision.cluster.survey import effects, versions
-from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.model import Survey, Volume
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.cluster.swarm.state import data_root
-from provision.cluster.up import up
 from provision.errors import MachineError, UsageError
 from provision.report.command_output import CommandOutput
 
@@ -187,7 +187,7 @@ class SaveData(Action[Operation]):
             assert saved is not None
             with _cancelable():
                 replacement.save(operation, operation.cluster.node(self.node), self.cargo, saved)
-        returning.remember_labels(operation, leaving=[self.node])
+        rejoin.remember_labels(operation, leaving=[self.node])
 
 
 @dataclass(frozen=True)

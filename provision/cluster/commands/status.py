@@ -15,15 +15,15 @@ from provision.access import repairs, snapshot
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import ClusterView, Finding, NoAnswer
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.drills.last_restore import LastRestoreDrill
+from provision.cluster.commands.sharing import origin as origins
+from provision.cluster.commands.sharing.origin import Origin
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.data.last_backup import LastBackup
-from provision.cluster.drills.last_restore import LastRestoreDrill
-from provision.cluster.gate.unfinished import REBUILD, RECOVERY, Work
-from provision.cluster.gate.unfinished import read as read_unfinished
+from provision.cluster.executor.unfinished import REBUILD, RECOVERY, Work
+from provision.cluster.executor.unfinished import read as read_unfinished
 from provision.cluster.node_variables import declared_variables
-from provision.cluster.sharing import origin as origins
-from provision.cluster.sharing.origin import Origin
+from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.cluster.survey import versions
 from provision.cluster.survey.logins import refused_logins
 from provision.cluster.survey.node_faults import MISSING, SILENT, Explanations, Fault, NodeStatus

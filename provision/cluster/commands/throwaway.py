@@ -15,8 +15,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from provision.cluster.act.creation import wait_for_interrupted_machines
-from provision.cluster.down import down
+from provision.cluster.commands.down import down
+from provision.cluster.connections.each_machine import wait_for_interrupted_machines
 from provision.cluster.model.request import DEFAULT_NODES
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.errors import MachineError, ProvisionError

@@ -14,16 +14,16 @@ from typing import IO
 
 from provision.access import units
 from provision.access.view import Node
-from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
-from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
 from provision.cluster.connections import node_ssh
 from provision.cluster.consul.access import FIND_PROGRAM, find
 from provision.cluster.consul.reconcile import Reconcile, record_issuer, restarts
 from provision.cluster.consul.snapshot import origin_of
-from provision.cluster.leaders import consul_leader
-from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
+from provision.cluster.steps.step import Action
+from provision.cluster.survey.leaders import consul_leader
 from provision.cluster.swarm import backup
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from provision import hostport
 from provision.access.view import CONNECTION_REFUSED, ClusterView, NoAnswer, Node
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.operation import Operation, consul_data
+from provision.cluster.steps.operation import Operation, consul_data
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
 from provision.waiting import attempts

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from provision.cluster.act.steps import Action
-from provision.cluster.common_steps import AwaitHealthy
 from provision.cluster.consul.backup import SaveSnapshot
 from provision.cluster.consul.reconcile import Reconcile
 from provision.cluster.consul.recover import Remains, ReplacePeers
 from provision.cluster.consul.upgrade import Installation, RecordVersions, UpgradeAgent
 from provision.cluster.model.upgrade_path import numbers, require_supported
-from provision.cluster.operation import Operation
+from provision.cluster.steps.common import AwaitHealthy
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.errors import UsageError
 
 

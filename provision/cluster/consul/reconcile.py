@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from provision import grouping
 from provision.access import units
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.steps.step import Action
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
 from provision.verify.checks.consul_catalog import read_mismatches

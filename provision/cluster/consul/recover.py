@@ -13,10 +13,10 @@ from provision import hostport
 from provision.access import units
 from provision.access.ports import CONSUL_RPC
 from provision.access.view import UNREACHABLE, Node
-from provision.cluster.act.steps import Action
 from provision.cluster.consul.reconcile import restarts
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation, consul_data
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation, consul_data
+from provision.cluster.steps.step import Action
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
 from provision.waiting import attempts

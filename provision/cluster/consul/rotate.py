@@ -10,13 +10,13 @@ from enum import Enum
 from typing import Any
 
 from provision.access.view import NoAnswer, Node
-from provision.cluster.act.steps import Action
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, new_secret
-from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
 from provision.cluster.consul.reconcile import restarts
 from provision.cluster.credentials import certificates as x509
 from provision.cluster.credentials import consul_tls
-from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
+from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
+from provision.cluster.steps.step import Action
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api, consul_security
 from provision.waiting import attempts

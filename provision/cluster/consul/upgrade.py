@@ -11,14 +11,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.cluster.act.steps import Action
 from provision.cluster.connections import node_ssh
 from provision.cluster.consul.reconcile import restarts
-from provision.cluster.leaders import consul_leader
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.upgrade_path import numbers, require_valid
-from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.survey import versions as record
-from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.leaders import consul_leader
 from provision.cluster.survey.software import Software, is_consul_unused
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api

@@ -9,8 +9,8 @@ from typing import IO, Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
-from provision.cluster.data.archives import counter, pipe
 from provision.cluster.images.oci import relay
+from provision.cluster.nodes.data.archives import counter, pipe
 from provision.errors import MachineError
 
 

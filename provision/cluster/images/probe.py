@@ -15,7 +15,7 @@ def build_probe_image(cluster: Cluster, view: ClusterView, sessions: Sessions) -
     """Build the image of the overlay check on nodes that lack it. Return a finding per failure."""
     missing = without_image(view)
     if missing and not all(finding.unreachable for finding in missing):
-        from provision.cluster.act.playbooks import run_playbooks
+        from provision.cluster.steps.playbooks import run_playbooks
 
         with suppress(ProvisionError):
             run_playbooks(cluster, ["verify"], sessions=sessions)

@@ -3,12 +3,12 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from provision.cluster.act.steps import Action, CheckableAction
 from provision.cluster.cluster import Cluster
 from provision.cluster.images import push
 from provision.cluster.images.registry import Registry, publish
 from provision.cluster.images.source import ImageSource
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action, CheckableAction
 
 
 @dataclass(frozen=True, slots=True)

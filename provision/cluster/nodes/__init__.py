@@ -1,5 +1,5 @@
-"""Manage cluster nodes: list them, change their roles, and remove them.
+"""Create, list, resize, remove and upgrade the nodes of a cluster, and change their roles.
 
-``observe`` reads a ``snapshot``, from which ``planning`` makes ``steps`` for the swarm and Consul,
-and ``machine_steps``.
+``creation`` asks the driver for the machines; the drivers are in ``provision.machines``.
+``observe`` reads a ``snapshot``, from which ``planning`` derives ``steps`` and ``machine_steps``.
 """

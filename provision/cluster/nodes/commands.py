@@ -5,7 +5,7 @@ from __future__ import annotations
 from provision.cluster.inventories.roles import refuse_demotion, refuse_promotion, refuse_succession
 from provision.cluster.nodes.observe import observe
 from provision.cluster.nodes.planning import Plan, Request, plan_membership
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 
 
 def membership_plan(operation: Operation, request: Request) -> Plan:

@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster import ownership
-from provision.cluster.act import port_restriction
-from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster
-from provision.cluster.operation import data_directory
+from provision.cluster.model.changes import Effect
+from provision.cluster.nodes import port_restriction
+from provision.cluster.steps import ownership
+from provision.cluster.steps.operation import data_directory
+from provision.cluster.steps.playbooks import run_playbooks
 from provision.cluster.survey import owner
-from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import of_ended_tasks, volume_effect, volumes_on
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import ProvisionError

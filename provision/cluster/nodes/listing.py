@@ -11,8 +11,8 @@ from pathlib import Path
 from provision.access.swarm import Member, active, answering_manager, members, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.leaders import consul_leader
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
+from provision.cluster.survey.leaders import consul_leader
 from provision.errors import ProvisionError
 from provision.report.record import NodeRecord
 from provision.transport.pool import SessionPool

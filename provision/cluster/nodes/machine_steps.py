@@ -6,22 +6,22 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
 from provision import grouping
-from provision.cluster import ownership
-from provision.cluster.act import port_restriction
-from provision.cluster.act.creation import on_each_machine, raise_failures
-from provision.cluster.act.steps import Reach
 from provision.cluster.connections.docker_context import remove_context
+from provision.cluster.connections.each_machine import on_each_machine, raise_failures
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
-from provision.cluster.data import saved_volumes
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
+from provision.cluster.nodes import port_restriction
+from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.steps import NodeAction, named
-from provision.cluster.operation import Operation
-from provision.cluster.survey.changes import Effect
+from provision.cluster.steps import ownership
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Reach
 from provision.cluster.survey.effects import of_power_off
 from provision.cluster.swarm.drain import look_at
-from provision.cluster.swarm.restart import configure
+from provision.cluster.swarm.install import configure
 from provision.errors import ProvisionError, UsageError
 
 

@@ -9,9 +9,9 @@ from provision.access.agent_nodes import PasswordRefused
 from provision.access.swarm import answering_manager, member, members
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
-from provision.cluster.data import saved_volumes
+from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.snapshot import ClusterState, Snapshot
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.look import look, look_at_machines, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import departure as swarm_departure

@@ -8,16 +8,16 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from posixpath import normpath
 
-from provision.cluster.act.steps import Action
-from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import Quorum, require_without
 from provision.cluster.nodes import steps
 from provision.cluster.nodes.machine_steps import Destroy, Forget, Release, RemoveCluster, Stop
 from provision.cluster.nodes.snapshot import Snapshot
-from provision.cluster.operation import Operation
+from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.survey import effects
-from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import Disposal, of_ended_tasks, of_power_off
 from provision.cluster.survey.interruption import of_tasks
 from provision.cluster.survey.model import Survey

@@ -9,17 +9,17 @@ import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
-from provision.cluster.common_steps import AwaitHealthy
 from provision.cluster.credentials import docker_tls
+from provision.cluster.model.changes import Change
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.operation import PRECHECK_TIMEOUT, Operation
-from provision.cluster.survey.changes import Change
+from provision.cluster.steps.common import AwaitHealthy
+from provision.cluster.steps.operation import PRECHECK_TIMEOUT, Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
 from provision.cluster.swarm import rolling
-from provision.cluster.swarm.comeback import interrupted
+from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.restart import resume
 from provision.cluster.swarm.restart_steps import Maintain

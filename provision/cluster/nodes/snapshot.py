@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from provision.access.swarm import Member
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import departure as swarm_departure
 

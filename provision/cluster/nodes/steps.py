@@ -6,19 +6,19 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from provision.access.swarm import answering_manager
-from provision.cluster.act import port_restriction
-from provision.cluster.act.steps import Action, Reach
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.credentials import consul_tls
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import require_without
+from provision.cluster.nodes import port_restriction
 from provision.cluster.nodes.observe import cluster_state, contents
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation
-from provision.cluster.placement import hold, pins, returning
-from provision.cluster.survey.changes import Effect
+from provision.cluster.placement import hold, pins, rejoin
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.steps.step import Action, Reach
 from provision.cluster.survey.effects import Disposal, of_ended_tasks
-from provision.cluster.swarm import aftercare
 from provision.cluster.swarm import departure as swarm_departure
+from provision.cluster.swarm import overlay_repair
 from provision.cluster.swarm.drain import apply_availability, drain, look_at
 from provision.errors import MachineError
 from provision.machines.driver import Progress
@@ -85,7 +85,7 @@ class Activate(_SetAvailability):
     disturbs = False
 
     def run(self, operation: Operation, /) -> None:
-        returning.label_homes(operation)  # Its unused volumes may have been pruned meanwhile.
+        rejoin.label_homes(operation)  # Its unused volumes may have been pruned meanwhile.
         super().run(operation)
 
 
@@ -197,7 +197,7 @@ class FinishRole(NodeAction):
 
     def run(self, operation: Operation, /) -> None:
         if "swarm" in self.parts:
-            aftercare.mend_networks(operation)
+            overlay_repair.mend_networks(operation)
         if (node := operation.cluster.node(self.node)).swarm == "manager":
             roles = "manager and Consul server" if node.consul else "manager"
             operation.progress(f"{node.name}: promoted to {roles}")

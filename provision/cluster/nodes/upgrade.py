@@ -7,12 +7,12 @@ from dataclasses import replace
 
 from provision.access.view import CLUSTER
 from provision.agent.cluster import upgrades
-from provision.cluster.act.steps import Action
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.upgrade_plan import System, plan
 from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook, reboot_reason
-from provision.cluster.operation import Operation
-from provision.cluster.swarm.comeback import awaited_services
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
+from provision.cluster.swarm.after_restart import awaited_services
 from provision.cluster.swarm.upgrade import call_apt, observe, parse_changes
 from provision.threads import ThreadPool
 from provision.verify.checks import consul, services

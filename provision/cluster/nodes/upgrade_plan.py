@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from provision.cluster.act.steps import Action
-from provision.cluster.common_steps import AwaitHealthy
 from provision.cluster.nodes.upgrade_steps import InstallUpdates, Reboot, RunOwnPlaybook
-from provision.cluster.operation import Operation
+from provision.cluster.steps.common import AwaitHealthy
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm import rolling
 from provision.cluster.swarm.restart_steps import Maintain

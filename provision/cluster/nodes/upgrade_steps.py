@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from provision.access import units
 from provision.access.view import NoAnswer
 from provision.agent.cluster import reboots, upgrades
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.swarm.upgrade import PackageChange, call_apt
 from provision.errors import MachineError
 from provision.terminal import clean, quantity

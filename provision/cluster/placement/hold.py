@@ -13,7 +13,7 @@ from typing import Any
 
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.errors import MachineError
 from provision.terminal import clean
 from provision.verify.checks.swarm import HOLD_LABEL

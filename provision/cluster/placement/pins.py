@@ -20,9 +20,9 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.docker.engine_api import segment
 from provision.agent.docker.service_state import assess, is_periodic
 from provision.cluster import journal
-from provision.cluster.operation import Operation
 from provision.cluster.placement.rules import PIN, pin_of, pinned, unpinned
 from provision.cluster.placement.updates import amend, update
+from provision.cluster.steps.operation import Operation
 from provision.terminal import clean, quantity
 from provision.verify.checks.base import Check
 from provision.waiting import attempts

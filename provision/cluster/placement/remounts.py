@@ -15,9 +15,9 @@ from provision.agent.cluster import data as agent
 from provision.agent.docker.engine_api import segment
 from provision.agent.docker.service_state import is_job
 from provision.cluster.journal import REMOUNT
-from provision.cluster.operation import Operation
 from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, replace_tasks, update
+from provision.cluster.steps.operation import Operation
 from provision.terminal import clean
 
 _RESTART_TIMEOUT = 120

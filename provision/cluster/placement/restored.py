@@ -8,9 +8,9 @@ from datetime import datetime
 
 from provision.access.swarm import members, tasks
 from provision.access.view import Node
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.placement import pins
 from provision.cluster.placement.rules import choose_homes, last_places
+from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Service, Survey
 from provision.errors import MachineError

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from provision.cluster.act.creation import on_each_machine
 from provision.cluster.cluster import Cluster, NoSuchCluster
+from provision.cluster.connections.each_machine import on_each_machine
 from provision.cluster.model.declaration import DeclaredNode
 from provision.errors import DataError, ProvisionError, UsageError
 from provision.machines.driver import ClusterSpec, Endpoint, Progress

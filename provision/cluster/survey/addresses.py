@@ -9,9 +9,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.model.changes import Change
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.node_variables import declared_variables
-from provision.cluster.survey.changes import Change
 from provision.cluster.survey.interfaces import (
     Address,
     Ip,

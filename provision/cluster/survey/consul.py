@@ -13,8 +13,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from provision.cluster.cluster import GOSSIP_KEY, Cluster
+from provision.cluster.model.changes import Change
 from provision.cluster.node_variables import declared_variables
-from provision.cluster.survey.changes import Change
 from provision.cluster.survey.model import Survey
 from provision.errors import UsageError
 from provision.resources import resource

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.model.changes import Change
 from provision.cluster.node_variables import HIDDEN, declared_variables, hide, vault_texts
 from provision.cluster.project.project_roles import copies_for
 from provision.cluster.survey import swarm
-from provision.cluster.survey.changes import Change
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import ProvisionError, UsageError
 from provision.located import load_yaml

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from posixpath import normpath
 
 from provision.agent.cluster.survey.stored import ANONYMOUS, METRICS, may_hold_data
+from provision.cluster.model.changes import Effect
 from provision.cluster.survey.answers import meets
-from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.interruption import of_containers, running_on
 from provision.cluster.survey.model import Service, Survey, Volume
 from provision.errors import UsageError

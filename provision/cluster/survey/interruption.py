@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
 from provision.cluster.survey.model import Container, Survey
 
 

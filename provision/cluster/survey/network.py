@@ -10,9 +10,9 @@ from typing import Any
 from provision import grouping
 from provision.access import ports
 from provision.cluster.cluster import Cluster
+from provision.cluster.model.changes import Change
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.survey.addresses import ServerAddresses, advertised
-from provision.cluster.survey.changes import Change
 from provision.cluster.survey.interfaces import Ip, Network, addresses_of, parse_ip, private_range
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError

@@ -16,7 +16,7 @@ from typing import Any
 
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
-from provision.cluster.survey.changes import Change
+from provision.cluster.model.changes import Change
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import ClusterSpec

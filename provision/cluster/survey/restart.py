@@ -10,8 +10,8 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from provision.cluster.model.changes import Effect
 from provision.cluster.survey.answers import meets
-from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.interruption import of_containers
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey
 from provision.cluster.survey.tasks import Schedule, Task

@@ -8,8 +8,8 @@ from typing import Any
 
 from provision.access.swarm import host_name_of
 from provision.cluster.cluster import Cluster
+from provision.cluster.model.changes import Change
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.survey.changes import Change
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError
 from provision.terminal import clean, quantity

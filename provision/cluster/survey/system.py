@@ -11,8 +11,8 @@ from typing import Any
 
 from provision.access.snapshot import MIN_FREE_MIB
 from provision.cluster.cluster import Cluster
+from provision.cluster.model.changes import Change
 from provision.cluster.node_variables import declared_variables
-from provision.cluster.survey.changes import Change
 from provision.cluster.survey.host_names import MAX_LABEL
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError

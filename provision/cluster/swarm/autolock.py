@@ -14,7 +14,7 @@ from contextlib import suppress
 
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import TIMED_OUT, ClusterView, Finding, NoAnswer, Node
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm.state import DIRECTORY, ENCRYPTED_KEY_MARKER, KEY_FILE
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.verify.checks.base import Check

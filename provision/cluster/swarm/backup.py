@@ -25,10 +25,10 @@ from typing import IO, TYPE_CHECKING, Any
 
 from provision.access.swarm import Member, members
 from provision.access.view import NoAnswer, Node
-from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
-from provision.cluster.operation import Operation
 from provision.cluster.placement.updates import update
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.swarm.state import (
     CERTIFICATE,
     DIRECTORY,

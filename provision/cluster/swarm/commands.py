@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from provision.access.swarm import answering_manager
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.swarm import autolock, credentials
 from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.restart_steps import UnlockManagers, effects_of

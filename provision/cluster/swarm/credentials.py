@@ -9,7 +9,7 @@ from typing import Any
 from provision import hostport
 from provision.access.swarm import answering_manager, node_name, node_rows
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError
 from provision.verify.checks import swarm
 from provision.waiting import attempts

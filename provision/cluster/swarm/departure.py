@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from provision.access.swarm import Member, answering_manager, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.operation import Operation
 from provision.cluster.placement import hold
+from provision.cluster.steps.operation import Operation
 
 
 def swarm_exists(view: ClusterView) -> bool:

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 from provision.access.swarm import active, members, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.docker.service_state import assess, is_periodic
-from provision.cluster.operation import Operation
 from provision.cluster.placement import hold
+from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import Fate, fates

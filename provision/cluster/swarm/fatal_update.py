@@ -18,7 +18,7 @@ from provision.access import homes, units
 from provision.access.view import Node
 from provision.agent.cluster import health
 from provision.cluster.connections import node_ssh
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm import raft_log, restart
 from provision.cluster.swarm.raft_log import edit, join, parse, part
 from provision.errors import MachineError

@@ -16,7 +16,7 @@ from nacl.secret import SecretBox
 
 from provision.access.view import Node
 from provision.agent.cluster.file_formats import crc32c, swarm_records
-from provision.cluster.operation import Operation, convert_no_answer
+from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.swarm import autolock, state
 
 Change = Callable[[bytes], bytes]

@@ -16,7 +16,7 @@ from provision.access.swarm import members, node_rows, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.cluster import health
 from provision.cluster import journal
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import backup

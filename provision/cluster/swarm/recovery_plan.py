@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 
-from provision.cluster.act.steps import Action
-from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
-from provision.cluster.operation import Operation
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.survey.interruption import of_engine, of_tasks, running_on
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import recover, restore_steps

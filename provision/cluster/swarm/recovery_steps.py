@@ -15,12 +15,12 @@ from provision.agent.cluster import swarm_lock
 from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.service_state import by_replica, is_job
 from provision.cluster import journal
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
-from provision.cluster.placement import hold, returning
+from provision.cluster.model.changes import Effect
+from provision.cluster.placement import hold, rejoin
 from provision.cluster.placement.restored import pin_to_data
 from provision.cluster.placement.updates import replace_tasks
-from provision.cluster.survey.changes import Effect
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import backup
 from provision.cluster.swarm.recover import STEP_DOWN_TIMEOUT, has_leader
@@ -111,7 +111,7 @@ class RememberLabels(Action[Operation]):
         return "save the labels of the nodes that will join again"
 
     def run(self, operation: Operation, /) -> None:
-        returning.remember_labels(operation, leaving=self.leaving)
+        rejoin.remember_labels(operation, leaving=self.leaving)
 
 
 @dataclass(frozen=True, slots=True)

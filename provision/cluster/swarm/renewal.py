@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
 from provision.access.view import NoAnswer, Node
 from provision.agent.cluster.restart import write_file
 from provision.cluster.connections import node_ssh
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm import raft_log, state
 from provision.errors import MachineError
 

@@ -6,107 +6,42 @@ the nodes that could take them, and ``comeback`` restores everything afterward.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict
-from typing import Any
 
 from provision.access import units
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import NoAnswer, Node
 from provision.agent.cluster import restart as agent
 from provision.agent.spec import FALSE_WORDS
-from provision.cluster.act import late_lock
-from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster
+from provision.cluster.model.changes import Effect
 from provision.cluster.node_variables import setting
-from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.placement import hold
-from provision.cluster.survey.changes import Effect
+from provision.cluster.steps import late_lock
+from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import (
     Fate,
     fates,
-    in_order,
-    is_idle,
     of_restart,
     require_manager,
     require_room,
 )
 from provision.cluster.swarm import autolock
-from provision.cluster.swarm.comeback import Returning, bring_back, interrupted, revive_services
+from provision.cluster.swarm.after_restart import (
+    Returning,
+    bring_back,
+    interrupted,
+    revive_services,
+)
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
 from provision.errors import MachineError, ProvisionError
-from provision.runner.events import Event, HostFinished
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
-
-NEEDS_RESTART = "docker_needs_restart"
-"""The fact with which the role docker says that an Engine runs with an old configuration."""
 
 REJOIN_AFTER_FAILURE = 45.0
 """Seconds to wait for an Engine after its restart has failed. It may never come back."""
-
-
-class Outdated:
-    """Collect the hosts of a run whose Engines need a restart.
-
-    Attributes:
-        nodes: their names.
-    """
-
-    def __init__(self) -> None:
-        self.nodes: set[str] = set()
-
-    def __call__(self, event: Event) -> None:
-        if isinstance(event, HostFinished):
-            facts = event.result.get("ansible_facts")
-            if isinstance(facts, Mapping) and facts.get(NEEDS_RESTART) in (True, "True"):
-                self.nodes.add(event.host)
-
-
-def configure(
-    operation: Operation,
-    playbook: str,
-    names: Sequence[str] = (),
-    *,
-    variables: Mapping[str, Any] | None = None,
-    wait: float = DRAIN_TIMEOUT,
-) -> None:
-    """Run a playbook with the role docker, then restart the Engines that it has outdated.
-
-    Parameters:
-        names: the nodes; all by default.
-        wait: the same as for ``out_of_service``.
-
-    Raises:
-        MachineError: the playbook or a restart failed. Run the same command again to continue.
-    """
-    outdated = Outdated()
-    may_restart = all(
-        is_allowed(operation.cluster, n) for n in names or operation.cluster.endpoints
-    )
-    run_playbooks(
-        operation.cluster,
-        [playbook],
-        sessions=operation.sessions,
-        subscribers=[*operation.subscribers, outdated],
-        variables={**(variables or {}), "docker_restart": False, "docker_write_later": may_restart},
-        limit=names,
-    )
-    if not may_restart:
-        for name in sorted(outdated.nodes):
-            operation.progress(
-                f"warning: {name} needs a restart of Docker, but docker_restart is off"
-            )
-        return
-    with convert_no_answer():
-        # This comes after the playbook, which may repair what kept an Engine from starting.
-        for node in interrupted(operation.view, names):
-            if node.name not in outdated.nodes:
-                late_lock.take()
-                _finish(operation, node, wait)
-    only_docker = {"install": "docker", "monitoring": "tls"}.get(playbook, playbook)
-    restart_engines(operation, outdated.nodes, only_docker, wait=wait)
 
 
 def is_allowed(cluster: Cluster, name: str) -> bool:
@@ -118,26 +53,6 @@ def require_allowed(cluster: Cluster, name: str, problem: str) -> None:
     if not is_allowed(cluster, name):
         hint = "run `provision bootstrap -e docker_restart=true` when its Docker may restart"
         raise MachineError(f"{problem}, and docker_restart is off", host=name, hint=hint)
-
-
-def restart_engines(
-    operation: Operation, names: Collection[str], playbook: str, *, wait: float = DRAIN_TIMEOUT
-) -> None:
-    """Run a playbook that restarts Docker on one node after another.
-
-    Raises:
-        MachineError: a restart failed. Later nodes are unchanged.
-    """
-    if not names:
-        return
-    survey = look_at(operation, names)
-    unfinished = [node.name for node in interrupted(operation.view, names)]
-    order = in_order([n.name for n in operation.view.nodes if n.name in names], survey, unfinished)
-    if idle := [n for n in order if n not in unfinished and is_idle(survey.nodes.get(n))]:
-        operation.play(playbook, limit=idle)
-    for node in (operation.cluster.node(name) for name in order if name not in idle):
-        with convert_no_answer(), out_of_service(operation, node, wait=wait):
-            operation.play(playbook, limit=[node.name])
 
 
 def unlock_and_repair(operation: Operation) -> Sequence[Node]:
@@ -161,7 +76,7 @@ def resume(operation: Operation, names: Collection[str] = ()) -> None:
         with suppress(NoAnswer):  # The wait for the node names the cause.
             units.start(operation.view, node, "docker")
         try:
-            _finish(operation, node, DRAIN_TIMEOUT)
+            finish_restart(operation, node, DRAIN_TIMEOUT)
         except (ProvisionError, NoAnswer) as error:
             with suppress(NoAnswer):
                 if hold.awaited(members(operation.view, answering_manager(operation.view))):
@@ -221,7 +136,7 @@ def out_of_service(
         bring_back(operation, node, wait=wait)
 
 
-def _finish(operation: Operation, node: Node, wait: float) -> None:
+def finish_restart(operation: Operation, node: Node, wait: float) -> None:
     operation.progress(f"note: {node.name}: finishing the interrupted restart of Docker")
     with _explain_state(operation, node):
         bring_back(operation, node, wait=wait)
@@ -263,7 +178,7 @@ def _finish_others(operation: Operation, manager: Node, identity: str, wait: flo
         return [e for e in hold.awaited(members(operation.view, manager)) if e.id != identity]
 
     for other in interrupted(operation.view) if awaited() else ():
-        _finish(operation, other, wait)
+        finish_restart(operation, other, wait)
     if entries := awaited():
         name = hold.names_of(entries)
         raise MachineError(

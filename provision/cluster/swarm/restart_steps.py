@@ -10,14 +10,15 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from provision.access.view import Node
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.operation import Operation, convert_no_answer
+from provision.cluster.steps.step import Action
 from provision.cluster.survey.effects import of_temporary_containers
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm import restart
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, look_at
+from provision.cluster.swarm.install import configure
 from provision.errors import ProvisionError
 
 
@@ -116,9 +117,7 @@ class ConfigureEngines(Action[Operation]):
         return f"run the playbook {self.playbook} on {nodes}, and restart Docker where necessary"
 
     def run(self, operation: Operation, /) -> None:
-        restart.configure(
-            operation, self.playbook, self.names, variables=self.variables, wait=self.wait
-        )
+        configure(operation, self.playbook, self.names, variables=self.variables, wait=self.wait)
 
 
 @dataclass(frozen=True, slots=True)

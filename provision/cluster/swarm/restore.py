@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.survey.look import look
 from provision.cluster.swarm import backup, recovery_plan
 from provision.cluster.swarm.restore_steps import digest

@@ -14,11 +14,11 @@ from provision.access.view import Node
 from provision.agent.cluster import raft_member
 from provision.agent.docker.engine_api import segment
 from provision.cluster import journal
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
-from provision.cluster.placement import hold, pins, returning
-from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm import aftercare
+from provision.cluster.model.changes import Effect
+from provision.cluster.placement import hold, pins, rejoin
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
+from provision.cluster.swarm import overlay_repair
 from provision.cluster.swarm.backup import About
 from provision.cluster.swarm.credentials import swarm_settings
 from provision.cluster.swarm.recovery_steps import forget, remove_members
@@ -61,11 +61,11 @@ class ReturnLabels(Action[Operation]):
         manager, about = self.manager, self.about
         if manager.name != about.host:
             entry = next(e for e in members(operation.view, manager) if e.id == about.node)
-            labels = returning.own_labels(entry.labels)
-            returning.save_labels(operation, {about.host: labels})
+            labels = rejoin.own_labels(entry.labels)
+            rejoin.save_labels(operation, {about.host: labels})
             hold.change(operation, manager, entry.id, labels_to_remove=list(labels))
-        returning.label_homes(operation)
-        returning.remember_labels(operation)
+        rejoin.label_homes(operation)
+        rejoin.remember_labels(operation)
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,10 +101,10 @@ class StartServices(Action[Operation]):
 
     def run(self, operation: Operation, /) -> None:
         operation.progress(f"all {len(operation.view.nodes)} nodes are in swarm {self.swarm}")
-        aftercare.mend_networks(operation)
-        returning.welcome(operation)
+        overlay_repair.mend_networks(operation)
+        rejoin.welcome(operation)
         homes = Homes.read(operation.view)
-        returning.reschedule(homes.engine, [n for n, spec in homes.specs.items() if replicas(spec)])
+        rejoin.reschedule(homes.engine, [n for n, spec in homes.specs.items() if replicas(spec)])
 
 
 @dataclass(frozen=True, slots=True)

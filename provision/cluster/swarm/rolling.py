@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from provision.cluster.act.steps import Action
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.survey import restart
-from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.restart_steps import FinishRestarts, Maintain, effects_of
 from provision.errors import MachineError

@@ -15,7 +15,7 @@ from typing import IO
 from provision.access.units import UNITS
 from provision.access.view import Node
 from provision.cluster.connections import node_ssh
-from provision.cluster.operation import Operation, convert_no_answer
+from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.errors import MachineError
 
 DIRECTORY = "swarm"

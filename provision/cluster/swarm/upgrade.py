@@ -17,18 +17,18 @@ from dataclasses import dataclass
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
 from provision.agent.cluster import upgrades
-from provision.cluster.act.playbooks import TASK_TIMEOUT
-from provision.cluster.act.steps import Action
-from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.node_variables import setting
-from provision.cluster.operation import Operation
 from provision.cluster.placement import hold
+from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.playbooks import TASK_TIMEOUT
+from provision.cluster.steps.step import Action
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order, is_idle
 from provision.cluster.swarm import autolock, rolling
+from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.backup import SaveState
-from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.restart_steps import FinishRestarts, Maintain
 from provision.errors import MachineError, ProvisionError, UsageError

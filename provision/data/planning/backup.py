@@ -8,8 +8,8 @@ from typing import Any
 
 from provision.access import homes
 from provision.agent.docker.service_state import is_job
-from provision.cluster.act.steps import Action
-from provision.cluster.placement.returning import own_labels
+from provision.cluster.placement.rejoin import own_labels
+from provision.cluster.steps.step import Action
 from provision.data.contents import DUMP, Item, Part, Result
 from provision.data.inventory.images import account_images
 from provision.data.inventory.mounts import READ_ONLY, account

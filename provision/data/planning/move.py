@@ -6,8 +6,8 @@ import re
 from collections.abc import Collection
 
 from provision.access.homes import data_of, replicas
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.planning.placement import Group, Plan, data_effect, switch
 from provision.data.snapshot import Snapshot

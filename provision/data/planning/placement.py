@@ -9,11 +9,11 @@ from provision.access import homes
 from provision.access.homes import Home
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.agent.docker.service_state import is_job
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
+from provision.cluster.model.changes import Effect
 from provision.cluster.placement import rules
 from provision.cluster.placement.rules import candidates
-from provision.cluster.survey.changes import Effect
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.contents import kind_of
 from provision.data.snapshot import Snapshot, declared_mounts

@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from provision.access import homes
 from provision.access.homes import Home
 from provision.agent.cluster.data import STACK_FOLDERS
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.data.contents import Backup, Item, Result
 from provision.data.planning.placement import Group, Plan, around, switch
 from provision.data.snapshot import Snapshot

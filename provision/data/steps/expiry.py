@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from provision.cluster.act.steps import Action
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.step import Action
 from provision.data import contents, observe
 from provision.data.contents import Backup, Entry
 from provision.data.inventory import retention

@@ -13,13 +13,13 @@ from typing import IO
 
 from provision.agent.docker.images import content_of, find_image
 from provision.agent.docker.registries import full_name, registry_of
-from provision.cluster.act.steps import Action
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
-from provision.cluster.data import archives
 from provision.cluster.images.names import add_name, version_name
-from provision.cluster.operation import Operation
+from provision.cluster.nodes.data import archives
 from provision.cluster.placement.updates import update
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.data.contents import Backup, Part
 from provision.data.observe import observe_swarm
 from provision.stacks.releases import History

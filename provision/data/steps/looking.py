@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from provision.access import homes
 from provision.access.swarm import answering_manager
 from provision.access.view import Node
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.data.snapshot import Snapshot, declared_mounts
 from provision.errors import ProvisionError
 from provision.stacks import final_look

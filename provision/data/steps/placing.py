@@ -15,14 +15,14 @@ from provision.access.swarm import answering_manager
 from provision.agent.cluster import data
 from provision.agent.docker.engine_api import Engine
 from provision.cluster import journal
-from provision.cluster.act.steps import Action
-from provision.cluster.data import archives
-from provision.cluster.operation import Operation
-from provision.cluster.placement import pins, remounts, returning
+from provision.cluster.model.changes import Effect
+from provision.cluster.nodes.data import archives
+from provision.cluster.placement import pins, rejoin, remounts
 from provision.cluster.placement.homes import marked, record
 from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, set_labels, update
-from provision.cluster.survey.changes import Effect
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.data.contents import Backup, Part
 from provision.data.steps.waiting import wait_until_running
 from provision.stacks.specs import Row, Spec, with_mounts
@@ -264,7 +264,7 @@ class Start(Action[Operation]):
         return "let the services run with that data"
 
     def run(self, operation: Operation) -> None:
-        returning.label_homes(operation)
+        rejoin.label_homes(operation)
         for home in self.homes:
             operation.progress(clean(f"service {home.service} has its home on {home.node}"))
 

@@ -16,12 +16,12 @@ from pathlib import Path
 from typing import IO, Any
 
 from provision.access.view import NoAnswer
-from provision.cluster.act.steps import Action
 from provision.cluster.connections import node_ssh
 from provision.cluster.consul import backup as consul_backup
-from provision.cluster.data import archives, last_backup
 from provision.cluster.images.export import export
-from provision.cluster.operation import SwarmOperation
+from provision.cluster.nodes.data import archives, last_backup
+from provision.cluster.steps.operation import SwarmOperation
+from provision.cluster.steps.step import Action
 from provision.cluster.swarm import backup as swarm_backup
 from provision.data import contents
 from provision.data.contents import Item, Part, Result

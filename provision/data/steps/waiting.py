@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from provision.access.homes import Homes, has_home, replicas
 from provision.agent.docker.engine_api import segment
 from provision.agent.docker.service_state import assess
-from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
 from provision.cluster.placement import pins
 from provision.cluster.placement.rules import allowed
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Action
 from provision.cluster.swarm.drain import latest_error
 from provision.data.observe import observe
 from provision.data.snapshot import Snapshot

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from provision.cluster.act.steps import Action
+from provision.cluster.steps.step import Action
 from provision.stacks.nodes import Nodes
 
 

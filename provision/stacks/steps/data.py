@@ -15,10 +15,10 @@ from provision.access.view import ClusterView, Node
 from provision.agent.cluster.data import REMOVED, rename_volume
 from provision.agent.cluster.data_staging import create_folder
 from provision.agent.cluster.survey.stored import SERVICE_LABEL
-from provision.cluster.data import archives
+from provision.cluster.model.changes import Effect
+from provision.cluster.nodes.data import archives
 from provision.cluster.placement.homes import marked, record
 from provision.cluster.placement.updates import set_labels
-from provision.cluster.survey.changes import Effect
 from provision.errors import TaskFailed
 from provision.stacks.mounted_files import SKIPPED
 from provision.stacks.nodes import Nodes

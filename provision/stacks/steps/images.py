@@ -11,7 +11,7 @@ from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.names import add_name, push_mark
 from provision.cluster.images.source import ImageSource
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
 from provision.errors import TaskFailed
 from provision.stacks.image_lookup import find_or_pull
 from provision.stacks.nodes import Nodes

@@ -9,7 +9,7 @@ from provision.agent.docker.engine_api import EngineError, segment
 from provision.agent.docker.stack_parts import Parts, remove_when_free
 from provision.agent.docker.stack_specs import spec_for_update
 from provision.agent.docker.swarm import update_object
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
 from provision.errors import TaskFailed
 from provision.stacks.nodes import Nodes
 from provision.stacks.specs import Row, Spec, image_of, references

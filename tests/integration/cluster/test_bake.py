@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster.act.playbooks import PlaybookFailed
-from provision.cluster.down import down
-from provision.cluster.images.bake import Baked, bake
+from provision.cluster.commands.bake import Baked, bake
+from provision.cluster.commands.down import down
+from provision.cluster.steps.playbooks import PlaybookFailed
 from provision.cluster.up import Up, up
 from provision.errors import UsageError
 from provision.machines import baked_image

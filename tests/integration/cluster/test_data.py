@@ -12,7 +12,7 @@ from functools import partial
 
 import pytest
 
-from provision.cluster.gate.lock import EXPIRY
+from provision.cluster.executor.lock import EXPIRY
 from provision.machines.docker.node import volume_names
 from tests import database
 from tests.data_keepers import writer_node

@@ -16,7 +16,7 @@ from types import SimpleNamespace
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.down import down
+from provision.cluster.commands.down import down
 from provision.machines.docker.isolation import Isolation
 from provision.machines.store import ClusterStore
 from tests.data_keepers import IMAGE

@@ -15,7 +15,7 @@ from pathlib import Path
 import docker
 import pytest
 
-from provision.cluster.images.bake import bake
+from provision.cluster.commands.bake import bake
 from provision.cluster.survey.software import Software
 from provision.cluster.swarm import backup
 from provision.machines import baked_image, state

@@ -9,7 +9,7 @@ from typing import Any
 import docker
 import pytest
 
-from provision.cluster.down import down
+from provision.cluster.commands.down import down
 from provision.cluster.up import up
 from provision.errors import UsageError
 from provision.machines.docker.node import volume_names

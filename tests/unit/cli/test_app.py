@@ -119,7 +119,7 @@ def test_ctrl_c_reports_the_progress_and_how_to_continue(
     def interrupted(*arguments: object, **options: object) -> None:
         raise KeyboardInterrupt("finished: n1; not finished: n2")
 
-    monkeypatch.setattr("provision.cluster.down.down", interrupted)
+    monkeypatch.setattr("provision.cluster.commands.down.down", interrupted)
     assert run(["down", "--yes"]) == 99
     error = capsys.readouterr().err.strip()
     assert (

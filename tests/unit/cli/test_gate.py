@@ -9,11 +9,11 @@ from pkgutil import walk_packages
 import pytest
 
 from provision.cli.app import run
-from provision.cluster.act.steps import Reach, Step, carry_out
-from provision.cluster.gate import caller, executor, unfinished
-from provision.cluster.sharing.exporting import export
-from provision.cluster.survey.changes import Effect
-from provision.cluster.survey.consent import Consent
+from provision.cluster.commands.sharing.exporting import export
+from provision.cluster.executor import caller, execution, unfinished
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.step import Reach, Step, carry_out
 from provision.errors import UsageError
 from tests.dry_runs import CHANGING, COMMANDS, EXEMPT
 from tests.unit.cli.test_other_project import create
@@ -81,13 +81,13 @@ def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monke
     if name == "cluster import":
         Path("export").write_text(export(store.root, store.name, "only for these tests").text)
     before = files(store)
-    monkeypatch.setattr(executor, "Execution", stop)
+    monkeypatch.setattr(execution, "Execution", stop)
     monkeypatch.setattr("provision.cli.operation.open_cluster", stop)
     monkeypatch.setattr("provision.cluster.images.source.image_sources", lambda *arguments: [])
-    monkeypatch.setattr(executor, "execute_as_guest", stop)
+    monkeypatch.setattr(execution, "execute_as_guest", stop)
     monkeypatch.setattr("provision.stacks.commands.execute", stop)
     monkeypatch.setattr("provision.cluster.connections.engines.manager_of", stop)
-    monkeypatch.setattr("provision.cluster.gate.lock.stack_locked", stop)
+    monkeypatch.setattr("provision.cluster.executor.lock.stack_locked", stop)
     for options in ([], ["--check"]):
         with pytest.raises(Reached):
             run([*line(name), *options])
@@ -98,7 +98,7 @@ def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
     events = []
 
     def change(plan):
-        return executor.execute(store.root, store.name, plan)
+        return execution.execute(store.root, store.name, plan)
 
     def plan(visit):
         return [

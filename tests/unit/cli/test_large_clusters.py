@@ -12,8 +12,8 @@ import pytest
 
 from provision.access.view import Finding
 from provision.cli.app import run
-from provision.cluster.act.creation import raise_failures
 from provision.cluster.commands.status import CheckStatus, NodeStatus, Status
+from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.model.shape import Shape
 from provision.cluster.up import Up
 from provision.errors import MachineError

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from provision.cli.app import run
-from provision.cluster.down import down
+from provision.cluster.commands.down import down
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
@@ -49,7 +49,7 @@ def test_yes_answers_the_question_of_a_revocation(monkeypatch, capsys, options, 
     def revoke(*_, rotate, **__):
         raise UsageError(f"rotate={rotate}")
 
-    monkeypatch.setattr("provision.cluster.sharing.access.revoke", revoke)
+    monkeypatch.setattr("provision.cluster.commands.sharing.access.revoke", revoke)
     monkeypatch.setattr("provision.cli.cluster.open_cluster", lambda _: SimpleNamespace(consul=1))
     run(["cluster", "revoke", "ann", *options.split()])
     assert f"rotate={rotates}" in capsys.readouterr().err

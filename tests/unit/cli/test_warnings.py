@@ -26,6 +26,6 @@ def test_a_warning_about_a_machine_names_its_cluster(monkeypatch: pytest.MonkeyP
         progress("", "warning: run `provision up`")
         return SimpleNamespace(name="m")
 
-    monkeypatch.setattr("provision.cluster.machine.create.create", create)
+    monkeypatch.setattr("provision.cluster.commands.machine.create.create", create)
     result = CliRunner().invoke(machine_create.create, ["m"], catch_exceptions=False)
     assert "warning: run `provision --cluster machines up`" in result.output

@@ -15,12 +15,12 @@ import pytest
 import yaml
 
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
+from provision.cluster.commands.sharing import origin, sealed
+from provision.cluster.commands.sharing.exporting import SECRETS, Bundle, export
+from provision.cluster.commands.sharing.importing import import_cluster
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.project import project_file
-from provision.cluster.sharing import origin, sealed
-from provision.cluster.sharing.exporting import SECRETS, Bundle, export
-from provision.cluster.sharing.importing import import_cluster
 from provision.cluster.swarm import backup
 from provision.data.contents import FORMAT, Item, Part
 from provision.errors import DataError, MachineError

@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from unittest.mock import Mock, patch
 
-from provision.cluster.act.creation import create_missing
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.shape import Shape
 from provision.cluster.node_variables import declared_variables
+from provision.cluster.nodes.creation import create_missing
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster
 

@@ -19,9 +19,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from provision.cluster.cluster import GOSSIP_KEY, Cluster, with_new_secrets
+from provision.cluster.commands.sharing import origin
 from provision.cluster.model.inventory_file import inventory_text
 from provision.cluster.model.shape import Named, Shape
-from provision.cluster.sharing import origin
 from provision.errors import ProvisionError
 from provision.machines.driver import Endpoint
 from provision.machines.static import StaticDriver

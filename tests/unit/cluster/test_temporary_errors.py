@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from provision.cluster.commands.drills.writers import KvWriter
 from provision.cluster.consul import rotate
 from provision.cluster.consul.upgrade import _version_error
-from provision.cluster.drills.writers import KvWriter
 from provision.cluster.swarm import credentials
 from provision.cluster.swarm.drain import pending_moves
 from provision.verify.checks.base import (

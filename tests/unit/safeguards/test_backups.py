@@ -11,14 +11,14 @@ from pathlib import Path
 import pytest
 
 from provision.access.homes import Homes
-from provision.cluster.act.steps import carry_out
-from provision.cluster.data import archives
-from provision.cluster.data.last_backup import LastBackup
-from provision.cluster.operation import SwarmOperation
-from provision.cluster.survey.consent import Consent
+from provision.cluster.nodes.data import archives
+from provision.cluster.nodes.data.last_backup import LastBackup
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import SwarmOperation
+from provision.cluster.steps.step import carry_out
 from provision.data.contents import Backup
 from provision.errors import MachineError
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 pytestmark = pytest.mark.usefixtures("repository")
 
@@ -257,7 +257,7 @@ def test_retention_keeps_the_last_backup_of_an_image_in_use(lab):
 
 def test_a_program_for_0_5_0_backs_up_and_restores(shop, repository):
     from provision.cluster.backups import restoring, taking
-    from provision.cluster.data.moving import places
+    from provision.cluster.nodes.data.moving import places
 
     rows = shop[2].rows("data")
     with SwarmOperation.open(shop.store.root, "lab", progress=print) as operation:

@@ -16,17 +16,17 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.model.changes import Change
 from provision.cluster.project import project_folders, project_roles, workspace
 from provision.cluster.survey import versions
-from provision.cluster.survey.changes import Change
 from provision.cluster.survey.network_check import MTU_VARIABLE
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore
 from provision.verify.checks import consul
 from tests.dry_runs import CHANGING, ON_REAL_NODES, Thing, command_of, unannounced
 from tests.examples import IS_FULL_SIZE
-from tests.unit.safeguards.driver import Driver
-from tests.unit.safeguards.lab import DB
+from tests.simulator.driver import Driver
+from tests.simulator.lab import DB
 
 pytestmark = pytest.mark.usefixtures("repository")
 
@@ -70,7 +70,7 @@ def release_consul(lab):
 
 def grant_access(lab):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("provision.cluster.sharing.access._check_nodes", lambda *_, **__: [])
+        patch.setattr("provision.cluster.commands.sharing.access._check_nodes", lambda *_, **__: [])
         lab.run("cluster grant ann")
 
 

@@ -18,7 +18,7 @@ import pytest
 from provision.cluster.connections import node_ssh
 from provision.data import dumps
 from provision.data.contents import Backup
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.usefixtures("repository", "container")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from provision.cluster.gate import unfinished
+from provision.cluster.executor import unfinished
 from provision.data.workloads import Workloads
 from provision.errors import MachineError
-from tests.unit.safeguards.lab import DB
-from tests.unit.safeguards.swarm import Swarm
+from tests.simulator.lab import DB
+from tests.simulator.swarm import Swarm
 
 
 @pytest.fixture

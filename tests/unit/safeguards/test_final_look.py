@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 from tests.unit.safeguards.test_real_mounts import (
     EDITED,
     MOVE,

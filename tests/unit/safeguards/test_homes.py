@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from provision.access.homes import has_home
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 
 def test_a_database_never_has_two_tasks(shop):

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 pytestmark = pytest.mark.usefixtures("repository")
 

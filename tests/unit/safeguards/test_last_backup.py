@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from provision.agent.docker import service_state
-from provision.cluster.data import repository_disks
-from provision.cluster.data.last_backup import LastBackup, publish, record
-from provision.cluster.operation import Operation
+from provision.cluster.nodes.data import repository_disks
+from provision.cluster.nodes.data.last_backup import LastBackup, publish, record
+from provision.cluster.steps.operation import Operation
 from provision.data.restic import Repository, RepositoryError, needs_creation
 from provision.resources import resource
 from provision.verify.checks import monitoring

@@ -8,9 +8,9 @@ import pytest
 
 from provision.cli.app import EXIT_ABORTED
 from provision.cluster.credentials.docker_tls import TlsFiles
-from provision.cluster.survey.changes import Effect
+from provision.cluster.model.changes import Effect
 from provision.cluster.swarm import restart_steps
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 
 @pytest.fixture

@@ -8,8 +8,8 @@ import time
 import pytest
 
 from provision.agent.cluster.survey.stored import SERVICE_LABEL
-from provision.cluster.data import archives
-from tests.unit.safeguards.lab import DB
+from provision.cluster.nodes.data import archives
+from tests.simulator.lab import DB
 
 MOVE = "cluster home shop_db --move --node 3"
 

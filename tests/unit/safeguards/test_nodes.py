@@ -7,12 +7,12 @@ import pytest
 from provision.access.homes import constraints
 from provision.cluster.commands.replace import replace
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.errors import UsageError
 from provision.old_names.nodes import remove
 from provision.report.command_output import CommandOutput
-from tests.unit.safeguards.lab import DB
-from tests.unit.safeguards.swarm import refusal
+from tests.simulator.lab import DB
+from tests.simulator.swarm import refusal
 
 REPLACE = "node replace 2 --yes"
 
@@ -198,7 +198,7 @@ def test_the_copy_is_not_put_under_a_running_container_or_on_a_full_disk(shop, m
     shop[2].start("early", "other").mounts[0]["Source"] = "data"
     assert "is in use" in shop.run(REPLACE, 1)
     shop[2].containers.clear()
-    monkeypatch.setattr("provision.cluster.data.cargo._RESERVE", 1 << 70)
+    monkeypatch.setattr("provision.cluster.nodes.data.selection._RESERVE", 1 << 70)
     assert "free on the new machine" in shop.run(REPLACE, 1)
     assert not shop[2].rows("data")
 

@@ -9,10 +9,10 @@ import pytest
 from provision.access.homes import Homes, constraints
 from provision.access.repairs import BOOTSTRAP
 from provision.access.view import Finding
-from provision.cluster.act.steps import carry_out
 from provision.cluster.credentials import consul_tls
-from provision.cluster.operation import Operation
-from provision.cluster.survey.consent import Consent
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import carry_out
 from provision.cluster.swarm.drain import look_at
 from provision.errors import UsageError
 from tests.unit.safeguards.test_dry_runs import lose_the_quorum, pack, release_consul

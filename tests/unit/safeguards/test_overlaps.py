@@ -11,17 +11,17 @@ from pathlib import Path
 import pytest
 
 from provision.cluster import journal
-from provision.cluster.act.steps import Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands import power
-from provision.cluster.gate.executor import execute
-from provision.cluster.gate.lock import EXPIRY, nodes_locked
-from provision.cluster.survey.changes import Effect
-from provision.cluster.survey.consent import Consent
+from provision.cluster.executor.execution import execute
+from provision.cluster.executor.lock import EXPIRY, nodes_locked
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.step import Reach, Step
 from provision.errors import Unreachable, UsageError
 from provision.transport.pool import SessionPool
 from provision.verify.checks.programs import Trouble
-from tests.unit.safeguards.swarm import refusal
+from tests.simulator.swarm import refusal
 
 CLUSTER, STACK = "provision-lock-cluster", "provision-lock-0123456789abcdef"
 WEB = {"image": "web:1"}

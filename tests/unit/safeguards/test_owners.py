@@ -8,15 +8,15 @@ from types import SimpleNamespace
 import pytest
 
 from provision.agent.cluster.survey.owner import MARK
-from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
-from provision.cluster.gate.caller import Caller, calling
-from provision.cluster.gate.other_project import Named, OtherProject
-from provision.cluster.survey.consent import Consent
+from provision.cluster.executor.caller import Caller, calling
+from provision.cluster.executor.other_project import Named, OtherProject
+from provision.cluster.steps import ownership
+from provision.cluster.steps.consent import Consent
 from provision.cluster.swarm import autolock
 from provision.cluster.up import up
 from provision.errors import UsageError
-from tests.unit.safeguards.driver import Driver
+from tests.simulator.driver import Driver
 
 CHANGES = ("node remove 3 --yes", "node replace 3 --yes", "cluster home a_b --node 1", "bootstrap")
 REMOVALS = ("down --yes", "machine rm -y -f lab-node-3")
@@ -139,7 +139,7 @@ def test_stopped_containers_that_were_taken_over_are_only_forgotten(unformed, mo
     disk = SimpleNamespace(
         read=lambda path: (lab[1].read(path[1:]) or "").encode(), names=lambda path: []
     )
-    monkeypatch.setattr("provision.cluster.down.DockerDriver", Driver)
+    monkeypatch.setattr("provision.cluster.commands.down.DockerDriver", Driver)
     monkeypatch.setattr(Driver, "disk", lambda *_: disk, raising=False)
     lab.form(nodes=1, driver="docker")
     lab[1].power(on=False)

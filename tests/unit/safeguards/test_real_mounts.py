@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 MOVE = "cluster home shop_db --move --node 3"
 EDITED = {"environment": {"A": "b"}}

@@ -8,10 +8,10 @@ import zipfile
 
 import pytest
 
-from provision.cluster.data.last_backup import LastBackup
+from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.data import contents
-from tests.unit.safeguards.lab import DB
-from tests.unit.safeguards.machines import CERTIFICATE
+from tests.simulator.lab import DB
+from tests.simulator.machines import CERTIFICATE
 
 pytestmark = pytest.mark.usefixtures("repository")
 

@@ -8,13 +8,13 @@ import pytest
 from provision.agent.cluster.swarm_lock import PREFIX
 from provision.agent.docker.engine_api import Engine
 from provision.cluster import journal
+from provision.cluster.commands.drills import run as drills
+from provision.cluster.commands.drills.drill import Report
 from provision.cluster.credentials import consul_tls
-from provision.cluster.drills import run as drills
-from provision.cluster.drills.drill import Report
 from provision.cluster.swarm.recovery_steps import restart_interrupted
 from provision.errors import MachineError
 from provision.verify.checks import swarm
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 
 def test_only_a_server_that_ran_before_the_recovery_starts_again(lab):

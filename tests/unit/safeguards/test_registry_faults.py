@@ -4,7 +4,7 @@ import pytest
 
 from provision.agent.docker.engine_api import EngineError
 from provision.cluster.images.availability import Fault, classify
-from tests.unit.safeguards.images import digest_of
+from tests.simulator.images import digest_of
 
 LIMIT = "toomanyrequests: You have reached your unauthenticated pull rate limit."
 DENIAL = "errors:\ndenied: requested access to the resource is denied\nunauthorized: log in"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from provision.cluster.images import registry
+from provision.cluster.commands import registry
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 WEB = {"image": "web:1"}
 

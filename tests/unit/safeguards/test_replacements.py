@@ -15,8 +15,8 @@ import pytest
 
 from provision.agent.cluster.data import TAR
 from provision.cluster.connections import node_ssh
-from provision.cluster.data import archives, cargo
-from tests.unit.safeguards.lab import DB
+from provision.cluster.nodes.data import archives, selection
+from tests.simulator.lab import DB
 
 REPLACE = "node replace 2 --yes"
 ON_2 = {"deploy": {"placement": {"constraints": ["node.hostname==lab-node-2"]}}}
@@ -153,7 +153,7 @@ def test_a_copy_that_does_not_fit_is_refused_and_holes_need_no_room(shop, monkey
 
 def test_the_room_that_an_interrupted_copy_has_taken_is_used_again(shop, monkeypatch):
     interrupt(shop, "'switch'")
-    monkeypatch.setattr(cargo, "_RESERVE", 1 << 70)
+    monkeypatch.setattr(selection, "_RESERVE", 1 << 70)
     shop.run(REPLACE)
     assert shop.place("shop_db") == 2
     assert not list(shop[2].root.rglob("*.provision-*"))

@@ -8,13 +8,13 @@ import pytest
 
 from provision.access.homes import constraints
 from provision.cluster.consul import backup
-from provision.cluster.operation import ConsulOperation, Operation
-from provision.cluster.swarm import restart
+from provision.cluster.steps.operation import ConsulOperation, Operation
+from provision.cluster.swarm import install, restart
 from provision.errors import MachineError
 from provision.verify.checks import consul
-from tests.unit.safeguards.lab import DB
-from tests.unit.safeguards.machines import CERTIFICATE, LOG
-from tests.unit.safeguards.swarm import Swarm
+from tests.simulator.lab import DB
+from tests.simulator.machines import CERTIFICATE, LOG
+from tests.simulator.swarm import Swarm
 
 
 def restart_docker(lab, *numbers):
@@ -23,7 +23,7 @@ def restart_docker(lab, *numbers):
             lab.machines[name].restart_engine()
 
     with Operation.open(lab.store.root, "lab", progress=print) as operation, lab.at("play", play):
-        restart.restart_engines(operation, [lab[n].name for n in numbers], "docker", wait=20)
+        install.restart_engines(operation, [lab[n].name for n in numbers], "docker", wait=20)
 
 
 def availabilities(lab):
@@ -274,7 +274,7 @@ def test_a_restart_waits_for_a_task_that_has_no_other_node(lab):
     )
     lines = []
     with Operation.open(lab.store.root, "lab", progress=lines.append) as operation:
-        restart.restart_engines(operation, ["lab-node-1"], "docker")
+        install.restart_engines(operation, ["lab-node-1"], "docker")
         operation.cluster.use_settings(None, {"docker_restart": False})
         with pytest.raises(MachineError, match="docker_restart is off"):
             restart.require_allowed(operation.cluster, "lab-node-1", "a repair needs a restart")

@@ -11,15 +11,15 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands import throwaway
-from provision.cluster.data.last_backup import LastBackup
-from provision.cluster.drills.last_restore import FOLDER, LastRestoreDrill
+from provision.cluster.commands.drills.last_restore import FOLDER, LastRestoreDrill
+from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.data import drill
 from provision.machines import subnets
 from provision.machines.store import ClusterStore
-from tests.unit.safeguards import engine
-from tests.unit.safeguards.lab import DB
-from tests.unit.safeguards.machines import CERTIFICATE
-from tests.unit.safeguards.swarm import Swarm
+from tests.simulator import engine
+from tests.simulator.lab import DB
+from tests.simulator.machines import CERTIFICATE
+from tests.simulator.swarm import Swarm
 
 DRILL = "drill restore --timeout 20"
 
@@ -57,13 +57,15 @@ def host(unformed, repository, monkeypatch):
     monkeypatch.setattr(drill, "Engine", lambda: host)
     monkeypatch.setattr(drill, "Isolation", isolation)
     monkeypatch.setattr(engine, "answer", answer)
-    monkeypatch.setattr("provision.cluster.act.playbooks.run", play)
+    monkeypatch.setattr("provision.cluster.steps.playbooks.run", play)
     monkeypatch.setattr("provision.machines.docker.network._used_networks", lambda engine: {})
     monkeypatch.setattr(
-        "provision.cluster.planning.machine_steps.with_baked_images",
+        "provision.cluster.commands.up.steps.with_baked_images",
         lambda _, specs, *a, **k: specs,
     )
-    monkeypatch.setattr("provision.cluster.commands.forming.build_probe_image", lambda *_: [])
+    monkeypatch.setattr(
+        "provision.cluster.commands.bootstrap.forming.build_probe_image", lambda *_: []
+    )
     return host
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 pytestmark = pytest.mark.usefixtures("repository")
 

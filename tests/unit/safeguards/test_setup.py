@@ -7,12 +7,12 @@ import pytest
 
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
-from provision.cluster.gate import unfinished
-from provision.cluster.gate.cluster_lock import ClusterLock
-from provision.cluster.gate.other_project import OtherProject
-from provision.cluster.planning import machine_steps
-from provision.cluster.survey.changes import Change, Effect
-from provision.cluster.survey.consent import Consent
+from provision.cluster.commands.up import steps as machine_steps
+from provision.cluster.executor import unfinished
+from provision.cluster.executor.cluster_lock import ClusterLock
+from provision.cluster.executor.other_project import OtherProject
+from provision.cluster.model.changes import Change, Effect
+from provision.cluster.steps.consent import Consent
 from provision.cluster.up import up
 from provision.errors import UsageError
 from provision.verify.checks import network_agents
@@ -134,10 +134,10 @@ def test_another_project_reads_a_plan_without_removals_and_takes_over(lab, monke
     lab.run("up")
     lab.run("cluster export file")
     change = Change("apply", lab[1].name, "new from the inventory")
-    monkeypatch.setattr("provision.cluster.planning.inventory_plan.changes", lambda *_: [change])
+    monkeypatch.setattr("provision.cluster.commands.up.inventory_plan.changes", lambda *_: [change])
     other = OtherProject(lab.store, lab.folder, is_apart=False)
     monkeypatch.setattr(OtherProject, "of", lambda store: other)
-    monkeypatch.setattr("provision.cluster.gate.other_project.is_meant", lambda *_: False)
+    monkeypatch.setattr("provision.cluster.executor.other_project.is_meant", lambda *_: False)
     lab.refuse("up --yes", "belongs to the project")
     assert change.details in lab.run("plan")
     lab.run("cluster import file --take-over")
@@ -164,7 +164,9 @@ def test_a_grant_creates_no_key_for_a_cluster_whose_secrets_are_lost(lab):
 
 
 def test_unfinished_work_does_not_block_a_revocation(lab, monkeypatch):
-    monkeypatch.setattr("provision.cluster.sharing.access._check_nodes", lambda *_, **__: [])
+    monkeypatch.setattr(
+        "provision.cluster.commands.sharing.access._check_nodes", lambda *_, **__: []
+    )
     lab.run("cluster grant ann")
     work = unfinished.Work("a restart", "bootstrap", lambda _: pytest.fail("it cannot be finished"))
     monkeypatch.setattr(unfinished, "read", lambda *_: [work])
@@ -178,7 +180,9 @@ def test_an_unforeseen_restart_of_docker_has_the_lock(lab, line, monkeypatch):
     cut_off = [network_agents.CutOff(lab[2].name, "is cut off", is_final=True)]
     gossip = SimpleNamespace(findings=lambda _: [], settle=lambda *_: [] if locks else cut_off)
     monkeypatch.setattr(network_agents, "gossip", gossip)
-    monkeypatch.setattr("provision.cluster.sharing.access._check_nodes", lambda *_, **__: [])
+    monkeypatch.setattr(
+        "provision.cluster.commands.sharing.access._check_nodes", lambda *_, **__: []
+    )
     with lab.at("'begin'", lambda: locks.append(lab.swarm.names("configs"))):
         lab.run(line)
     assert (locks, lab.swarm.names("configs")) == ([["provision-lock-cluster"]], [])

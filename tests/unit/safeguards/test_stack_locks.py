@@ -8,8 +8,8 @@ from contextlib import suppress
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.gate import lock as stack_lock
-from provision.cluster.gate.lock import RENEWAL
+from provision.cluster.executor import lock as stack_lock
+from provision.cluster.executor.lock import RENEWAL
 
 WEB = {"image": "web:1"}
 NO_PROCESS = "99999999"

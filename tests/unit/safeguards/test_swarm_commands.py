@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from provision.cluster.nodes import resize
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm import autolock
 from provision.errors import MachineError
 from provision.machines.store import ClusterStore

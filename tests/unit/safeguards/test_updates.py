@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.safeguards.lab import DB
+from tests.simulator.lab import DB
 
 FOLDER = "/srv/provision-stacks/shop/data"
 IN_FOLDER = DB | {"volumes": ["./data:/data"]}

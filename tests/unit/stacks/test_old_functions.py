@@ -10,11 +10,11 @@ from provision.agent.docker.engine_api import Engine
 from provision.cli import deployed
 from provision.cluster.cluster import Cluster
 from provision.errors import TaskFailed
-from tests.unit.safeguards import conftest
-from tests.unit.safeguards.lab import DB
+from tests.simulator import fixtures
+from tests.simulator.lab import DB
 from tests.unit.task_histories import recorded
 
-tools, unformed, lab = conftest.tools, conftest.unformed, conftest.lab
+tools, unformed, lab = fixtures.tools, fixtures.unformed, fixtures.lab
 
 
 def read(lab, **services):

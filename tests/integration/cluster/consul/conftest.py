@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.drills.writers import KvWriter
+from provision.cluster.commands.drills.writers import KvWriter
 from provision.transport.pool import SessionPool
 from provision.verify.checks.base import ClusterView
 from tests.integration.cluster.conftest import CommandLine

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 
 import pytest
 
+from provision.cluster.commands.up.observe import propose
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.planning.plan import propose
 from provision.cluster.servers import read_servers
 from provision.cluster.survey import system
 from provision.errors import UsageError

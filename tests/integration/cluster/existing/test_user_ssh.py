@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.sharing.exporting import export
+from provision.cluster.commands.sharing.importing import import_cluster
 from provision.cluster.inventories import passwords
 from provision.cluster.servers import read_servers
-from provision.cluster.sharing.exporting import export
-from provision.cluster.sharing.importing import import_cluster
 from provision.errors import MachineError, UsageError
 from provision.machines import ssh_files, ssh_login
 from provision.machines.driver import ClusterSpec, Endpoint, MachineSpec

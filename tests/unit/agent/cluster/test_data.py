@@ -16,7 +16,7 @@ import pytest
 
 from provision.agent.cluster import data, data_packing, data_staging
 from provision.cluster.connections import node_ssh
-from provision.cluster.data import archives
+from provision.cluster.nodes.data import archives
 from tests.unit.agent.cluster.data_node import STAMP, Node, contents
 
 

@@ -14,7 +14,7 @@ import pytest
 
 from provision.agent.packages import aptget
 from provision.agent.task import ModuleFailed, ModuleTask
-from provision.cluster.act.apt_shell import APT_GET
+from provision.old_names.apt_shell import APT_GET
 from provision.resources import resource
 
 TASK = ModuleTask({}, False, False, b"")

@@ -12,9 +12,9 @@ from provision import deprecation
 from provision.cli.app import run
 from provision.cli.deprecated import SPELLINGS
 from provision.cluster import up as up_module
+from provision.cluster.commands.drills import run as drills
+from provision.cluster.commands.drills.drill import DrillCheck, Moment, Report
 from provision.cluster.consul import access
-from provision.cluster.drills import run as drills
-from provision.cluster.drills.drill import DrillCheck, Moment, Report
 from provision.errors import MachineError
 from provision.report.record import Measurement
 from tests.unit.cluster.static_cluster import static_cluster

@@ -23,7 +23,7 @@ from provision.cluster.consul.recover import Remains, observe
 from provision.cluster.credentials import consul_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.model.shape import Shape
-from provision.cluster.operation import ConsulOperation
+from provision.cluster.steps.operation import ConsulOperation
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
 from provision.verify.checks.base import Answer, ClusterView, HttpRequest, HttpResponse, Node

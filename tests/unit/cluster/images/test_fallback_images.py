@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from provision.cluster.images import bake as baking
+from provision.cluster.commands import bake as baking
 from provision.machines import baked_image
 from provision.machines.store import ClusterStore
 from provision.resources import resource

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.up import inventory_plan
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.planning import inventory_plan
 from provision.cluster.servers import read_servers
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore

@@ -155,7 +155,7 @@ def test_the_options_reach_the_cluster_and_end_with_the_command(
     seen = []
     monkeypatch.setattr("click.termui.hidden_prompt_func", lambda text: "typed")
     monkeypatch.setattr(
-        "provision.cluster.down.down",
+        "provision.cluster.commands.down.down",
         lambda *args, **options: seen.append(project.open().become("a").password) or [],
     )
     assert run(arguments) == 0

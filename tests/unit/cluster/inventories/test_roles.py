@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from provision.cluster.commands.up import inventory_plan
 from provision.cluster.inventories import roles
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.commands import membership_plan
 from provision.cluster.nodes.planning import Request
-from provision.cluster.planning import inventory_plan
 from provision.cluster.survey import swarm
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore

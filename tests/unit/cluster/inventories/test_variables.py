@@ -9,16 +9,16 @@ from typing import Any
 import pytest
 
 from provision.cli.app import run
+from provision.cluster.commands.sharing.exporting import export
+from provision.cluster.commands.sharing.importing import import_cluster
+from provision.cluster.commands.up import inventory_plan
+from provision.cluster.commands.up.dry_run import changed_variables
 from provision.cluster.credentials import consul_tls
 from provision.cluster.inventories.passwords import Passwords, using
 from provision.cluster.inventories.source import LostInventory
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.node_variables import declared_variables, setting
-from provision.cluster.planning import inventory_plan
-from provision.cluster.planning.dry_run import changed_variables
 from provision.cluster.project.project_file import ProjectFile, read_project_file
-from provision.cluster.sharing.exporting import export
-from provision.cluster.sharing.importing import import_cluster
 from provision.cluster.survey.model import Survey
 from provision.errors import TemplateError, UsageError
 from provision.inventory import Vault

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.consent import Consent
 from provision.cluster.survey.answers import meets, mounted_paths, read_node, with_users
-from provision.cluster.survey.changes import Effect
-from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.effects import of_removal, refuse_stranded
 from provision.cluster.survey.model import Survey
 from provision.errors import UsageError

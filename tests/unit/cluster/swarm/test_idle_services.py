@@ -6,7 +6,7 @@ import pytest
 
 from provision.access.homes import label
 from provision.access.view import ClusterView
-from provision.cluster.placement import pins, returning, rules
+from provision.cluster.placement import pins, rejoin, rules
 from provision.cluster.placement.rules import at_home
 from provision.data.steps.waiting import wait_until_running
 from tests.unit.fake_nodes import FakeNodes
@@ -82,7 +82,7 @@ def test_a_task_that_lost_its_label_is_replaced_unless_swarm_does_so_soon(
     (service, tasks), replaced = recorded(name), []
     tasks[0]["Status"].update(State="rejected", Err=error)
     tasks[-1]["Status"].update(successor)
-    monkeypatch.setattr(returning, "replace_tasks", lambda engine, name: replaced.append(name))
+    monkeypatch.setattr(rejoin, "replace_tasks", lambda engine, name: replaced.append(name))
     engine = SimpleNamespace(get=lambda path, *_: tasks if path == "/tasks" else service)
-    returning._revive(SimpleNamespace(engine=engine), "app")
+    rejoin._revive(SimpleNamespace(engine=engine), "app")
     assert replaced == ["app"] * is_replaced

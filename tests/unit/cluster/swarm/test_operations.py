@@ -12,7 +12,7 @@ import yaml
 
 from provision.access.swarm import answering_manager, member, members
 from provision.cluster.model.inventory_file import inventory_text
-from provision.cluster.operation import Operation
+from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm import upgrade
 from provision.cluster.swarm.autolock import (
     KEY,

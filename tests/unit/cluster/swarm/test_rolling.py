@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provision.cluster.common_steps import AwaitHealthy
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.upgrade_plan import System, plan
+from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.swarm.restart_steps import FinishRestarts, Maintain
 from provision.cluster.swarm.rolling import Snapshot

@@ -1,1 +1,0 @@
-"""Act: the steps of a command, and what they use to change machines and nodes."""

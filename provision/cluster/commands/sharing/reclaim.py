@@ -1,0 +1,435 @@
+"""`provision cluster reclaim`: manage a cluster again whose state is lost, without an export.
+
+The nodes and their roles are read from the machines. The secrets that no node has are replaced.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from provision.access.swarm import Member, members, node_name
+from provision.access.view import NoAnswer
+from provision.cluster import journal
+from provision.cluster.cluster import Cluster
+from provision.cluster.commands.sharing import consul_secrets
+from provision.cluster.commands.sharing.consul_secrets import Agent
+from provision.cluster.connections import login_choice
+from provision.cluster.connections.each_machine import raise_failures
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.executor.execution import Execution, execute
+from provision.cluster.model.changes import Effect
+from provision.cluster.model.declaration import (
+    FIRST_NAMED_INDEX,
+    Declaration,
+    DeclaredNode,
+    NodeDefaults,
+)
+from provision.cluster.model.request import default_managers
+from provision.cluster.nodes.creation import drivers_view
+from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.project.project_links import linked
+from provision.cluster.servers import find_new
+from provision.cluster.steps import ownership
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
+from provision.cluster.steps.step import Action, Reach, Step
+from provision.cluster.survey import addresses, host_names, owner
+from provision.cluster.survey.look import look
+from provision.cluster.survey.model import Survey
+from provision.cluster.swarm import autolock, expected_restarts
+from provision.cluster.swarm.install import configure
+from provision.errors import MachineError, Unreachable, UsageError
+from provision.machines.docker.driver import DockerDriver
+from provision.machines.driver import ClusterSpec, MachineSpec, Progress
+from provision.machines.registry import get_driver
+from provision.machines.releases import DEFAULT_RELEASE, RELEASES
+from provision.machines.static import StaticDriver
+from provision.machines.store import ClusterStore
+from provision.runner.events import Subscriber
+from provision.terminal import clean
+from provision.transport.pool import SessionPool
+from provision.verify.checks import consul_api
+
+_CONSUL_ALIVE = 1
+
+
+def reclaim(
+    workspace: Path,
+    name: str,
+    servers: Sequence[DeclaredNode] = (),
+    *,
+    consent: Consent,
+    progress: Progress,
+    subscribers: Sequence[Subscriber] = (),
+    driver_options: Mapping[str, str] | None = None,
+    project: ProjectFile | None = None,
+    variables: Mapping[str, Any] | None = None,
+) -> Cluster:
+    """Make this workspace the home of a running cluster. Its data and services stay.
+
+    The command can be interrupted and run again. Other commands refuse the cluster in between.
+
+    Parameters:
+        servers: the cluster's existing servers. Machines that provision created are found.
+        driver_options, project, variables: as for ``up``.
+
+    Raises:
+        UsageError: no node was found, one is missing, or one belongs to another cluster.
+        MachineError: a node does not answer, or a step failed.
+    """
+    project = project or ProjectFile()
+
+    def plan(execution: Execution) -> list[Step]:
+        execution.cleanup.enter_context(linked(execution.store))
+        cluster, identity = _find(execution.store, servers, driver_options or {}, project)
+        cluster.use_settings(project, variables)
+        survey = _preview(cluster, execution.sessions, execution.progress)
+        names = cluster.declaration.names
+        restarts = expected_restarts.restarts(survey, everywhere=True)
+        unknown = [name for name in names if name not in survey.nodes]
+        restarts += [Effect("restart", "all", "services and containers", node) for node in unknown]
+        question = (
+            "Settings that are not in provision.yaml return to their defaults. Manage cluster "
+            f"'{name}' from this workspace?"
+        )
+        operation = SwarmOperation(cluster, execution.sessions, partial(progress, ""), subscribers)
+        context = _Context(operation, progress)
+        return [
+            _TakeOwnership(", ".join(names), identity).bound(context, question),
+            _RegainConsul().bound(context),
+            _RegainDocker(expected=restarts).bound(context, terminal_only=True),
+        ]
+
+    reclaimed: Cluster = execute(workspace, name, plan, consent=consent, progress=progress)
+    return reclaimed
+
+
+@dataclass(slots=True)
+class _Context:
+    """The first step reads the nodes, because created machines need a new key for that."""
+
+    operation: Operation
+    progress: Progress
+    survey: Survey = field(default_factory=Survey)
+    agents: Mapping[str, Agent] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class _TakeOwnership(Action[_Context]):
+    names: str
+    identity: str
+
+    reach = Reach.OWNERSHIP
+
+    def describe(self) -> str:
+        return f"reclaim {self.names}"
+
+    def effects(self) -> Sequence[Effect]:
+        return [
+            Effect("keep", "all", "services, volumes and Consul keys", self.names),
+            Effect("restart", "Consul", "and Docker", "one node at a time", "for new certificates"),
+            Effect("replace", "all", "certificates"),
+            Effect("stop", "the", "access of other workspaces, exports and grants"),
+        ]
+
+    def run(self, context: _Context, /) -> None:
+        cluster, sessions = context.operation.cluster, context.operation.sessions
+        identity, progress = self.identity, context.progress
+        store = cluster.store
+        has_state = store.state_file.exists()
+        if identity:  # The driver accepts only containers with this ID.
+            store.write_file(store.identity_file, f"{identity}\n")
+        try:
+            survey = _connect(cluster, sessions, progress)
+        except (MachineError, Unreachable) as error:
+            if has_state:  # All other commands point here, and this one needs every stored node.
+                error.hint = (
+                    "start it and run the same command again; if it is lost, set PROVISION_DIR to "
+                    "an empty folder and reclaim the other nodes there"
+                )
+            raise
+        marks = _own_marks(cluster, survey)
+        host_names.adapt(cluster, survey)
+        view = cluster.view(sessions)
+        with_consul = [node for node in view.nodes if survey.nodes[node.name].owner.get("consul")]
+        agents = consul_secrets.read_agents(dataclasses.replace(view, nodes=with_consul))
+        swarm = _members(cluster, sessions, survey, agents, progress)
+        cluster.declaration = _as_running(cluster, survey, swarm, agents, is_new=not has_state)
+        for server in () if has_state else cluster.declaration.servers:
+            endpoint = addresses.as_running(cluster, survey.nodes[server.name])
+            cluster.endpoints[server.name] = endpoint
+            StaticDriver().remember(cluster.spec, server.name, server.index, endpoint)
+
+        journal.RECLAIM.write(store)
+        if not identity and (known := [mark.identity for mark in marks.values() if mark.identity]):
+            store.write_file(store.identity_file, f"{known[0]}\n")
+        store.take_over(after=max(mark.taken_over for mark in marks.values()))
+        consul_secrets.keep_settings(cluster, agents)
+        cluster.save()
+        cluster.project.store_variables(store)
+        marks = {node: ownership.new_mark(cluster, node, m.parts) for node, m in marks.items()}
+        if failures := ownership.write_marks(cluster, sessions, survey, marks):
+            raise MachineError("; ".join(map(str, failures)), hint="run the same command again")
+        context.survey, context.agents = survey, agents
+
+
+class _RegainConsul(Action[_Context]):
+    def describe(self) -> str:
+        return "give Consul new tokens and certificates, if it is formed"
+
+    def run(self, context: _Context, /) -> None:
+        swarm = context.operation
+        if context.agents:
+            consul = ConsulOperation(
+                swarm.cluster, swarm.sessions, swarm.progress, swarm.subscribers
+            )
+            consul_secrets.regain(consul, context.agents)
+        consul_tls.ensure(swarm.cluster)
+
+
+@dataclass(frozen=True, slots=True)
+class _RegainDocker(Action[_Context]):
+    plays = True
+    restarts_docker = True
+
+    def describe(self) -> str:
+        return "save the swarm's unlock key, and give the Engines new certificates"
+
+    def run(self, context: _Context, /) -> Cluster:
+        operation, cluster, survey = context.operation, context.operation.cluster, context.survey
+        if survey.manager is not None:
+            autolock.save_key(operation)
+        elif any(node.is_in_swarm for node in survey.nodes.values()):
+            operation.progress(
+                "warning: no swarm manager answers, so Docker keeps its old certificates; once "
+                "the swarm works, run `provision swarm unlock-key` if it has autolock, then "
+                "`provision up`"
+            )
+        files = docker_tls.TlsFiles.of(cluster.store)
+        docker_tls.ensure(cluster, renew_client=files.read(files.authority) is None)
+        names = [name for name, node in survey.nodes.items() if node.engine != "absent"]
+        if names and (survey.manager or not any(n.is_in_swarm for n in survey.nodes.values())):
+            configure(operation, "tls", names)
+        journal.RECLAIM.clear(cluster.store)
+        return cluster
+
+
+def _preview(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Survey:
+    """Survey the nodes that accept a login already, and raise the refusals that follow from it."""
+    new, failures = find_new(cluster, drivers_view(cluster), progress)
+    raise_failures(failures, "cannot be reclaimed")
+    known = {n: e for n, e in cluster.endpoints.items() if not e.key_file or e.key_file.exists()}
+    preview = dataclasses.replace(cluster, endpoints=known | new)
+    survey = look(preview, sessions, parts=["engine", "owner"], new=preview.endpoints)
+    _own_marks(cluster, survey)
+    identities = {node.swarm.get("NodeID") for node in survey.nodes.values()} - {None, ""}
+    if survey.manager and len(identities) == len(cluster.declaration.nodes):
+        rows = [row for row in survey.manager.schedule.nodes if row["Status"]["State"] == "ready"]
+        others = {node_name(preview.nodes, row) for row in rows if row["ID"] not in identities}
+        _refuse_missing(cluster, others - survey.nodes.keys())
+    return survey
+
+
+def _find(
+    store: ClusterStore,
+    servers: Sequence[DeclaredNode],
+    options: Mapping[str, str],
+    project: ProjectFile,
+) -> tuple[Cluster, str]:
+    """Return the cluster without its roles, and the ID in the labels of its containers, if any."""
+    if state := store.read():
+        cluster = Cluster.from_state(store, state)
+        if unknown := [node.name for node in servers if node.name not in cluster.endpoints]:
+            raise UsageError(
+                f"this workspace has a cluster '{store.name}' without {', '.join(unknown)}",
+                hint="set PROVISION_DIR to an empty folder to reclaim the cluster there",
+            )
+        if state.driver != "docker":
+            return cluster, ""
+        return cluster, DockerDriver(state.driver_options).discover(store.name)[0]
+    driver, identity, specs = _created_machines(store, options)
+    if not specs and not servers:
+        raise UsageError(
+            f"found no machines of cluster '{store.name}'",
+            hint="name its servers, as in `provision cluster reclaim user@address ...`, or select "
+            "another name with --cluster",
+        )
+    nodes = [
+        DeclaredNode(
+            **{**dataclasses.asdict(spec), "image": _declared_image(spec.image)},
+            driver=None if spec.index < FIRST_NAMED_INDEX else driver,
+            is_numbered=spec.index < FIRST_NAMED_INDEX,
+        )
+        for spec in specs
+    ]
+    defaults = NodeDefaults(disk=project.shape.get("disk"))
+    if nodes and nodes[0].is_numbered:
+        first = nodes[0]
+        defaults = NodeDefaults(first.cpus, first.memory, defaults.disk, first.image)
+    start = max([FIRST_NAMED_INDEX, *(node.index + 1 for node in nodes)])
+    nodes += [dataclasses.replace(node, index=index) for index, node in enumerate(servers, start)]
+    nodes[0] = dataclasses.replace(nodes[0], role="manager")
+    declaration = Declaration(tuple(nodes), defaults, project.shape.get("subnet"))
+    if not specs:
+        driver, options = "static", {}
+    return Cluster.declared(store, None, declaration, driver, options), identity
+
+
+def _created_machines(
+    store: ClusterStore, options: Mapping[str, str]
+) -> tuple[str, str, list[MachineSpec]]:
+    """Return the driver, the cluster's ID if the machines know it, and the machines."""
+    if (store.directory / "vagrant").is_dir():  # Without this folder, VMs accept no new SSH key.
+        spec = ClusterSpec(store.name, store.directory, "", store.private_key)
+        machines = get_driver("vagrant", options).machines(spec)
+        specs = [MachineSpec(m.name, m.index, m.cpus or 2, m.memory or 2048) for m in machines]
+        return "vagrant", "", specs
+    docker = DockerDriver(options)
+    return "docker", *(("", []) if docker.check() else docker.discover(store.name))
+
+
+def _declared_image(image: str | None) -> str | None:
+    """Return the release of an image that provision has built. Other images stay as they are."""
+    if image is None or not image.startswith("provision"):
+        return image
+    return next((name for name in RELEASES if name in image and name != DEFAULT_RELEASE), None)
+
+
+def _connect(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Survey:
+    """Start the machines, log in to them, and return their survey. The state is not saved."""
+    for node in cluster.declaration.nodes:
+        if node.is_server and node.name not in cluster.endpoints:
+            endpoint = cluster.driver.create(cluster.spec, node.spec(), progress)
+        else:
+            endpoint = cluster.driver.start(cluster.spec, node.name)
+        cluster.endpoints[node.name] = endpoint
+    cluster.subnet = cluster.driver.subnet(cluster.spec)
+    cluster.store.write_known_hosts(cluster.endpoints)
+    login_choice.use_working(cluster, sessions, cluster.endpoints)
+    survey = look(cluster, sessions, parts=["engine", "owner", "network"])
+    if survey.silent:
+        raise Unreachable(
+            "; ".join(f"{name} does not answer: {why}" for name, why in survey.silent.items()),
+            hint="start it and run the same command again; leave out servers that are lost",
+        )
+    return survey
+
+
+def _own_marks(cluster: Cluster, survey: Survey) -> dict[str, owner.Mark]:
+    """Return the mark of each node. Raises UsageError unless all are from one such cluster."""
+    marks = {}
+    for name, node in survey.nodes.items():
+        mark = owner.mark_of(node)
+        if mark is not None and mark.cluster != cluster.name:
+            raise UsageError(
+                f"{name} belongs to cluster '{mark.cluster}', not '{cluster.name}'",
+                hint=f"leave it out, or run `provision --cluster {mark.cluster} cluster reclaim`",
+            )
+        is_known = mark is not None or node.owner.get("consul")
+        if not is_known and cluster.declaration.node(name).is_server:
+            raise UsageError(
+                f"{name} belongs to no cluster",
+                hint="leave it out; `provision up` adopts it",
+            )
+        parts = {part: owner.FOUND for part in owner.PARTS if node.owner.get(part)}
+        marks[name] = mark or owner.Mark(cluster.name, parts=parts)
+    swarms = {(node.swarm.get("Cluster") or {}).get("ID") for node in survey.nodes.values()}
+    if len({mark.identity for mark in marks.values()} - {""}) > 1 or len(swarms - {None, ""}) > 1:
+        raise UsageError(
+            f"{', '.join(marks)} belong to several clusters with the name '{cluster.name}'",
+            hint="name only the servers of one of them; `--driver-option engine=URL` selects the "
+            "Docker Engine on which container nodes are looked for",
+        )
+    return marks
+
+
+def _members(
+    cluster: Cluster,
+    sessions: SessionPool,
+    survey: Survey,
+    agents: Mapping[str, Agent],
+    progress: Progress,
+) -> dict[str, Member]:
+    """Return the swarm's members by name, or nothing if no manager answers.
+
+    Raises:
+        UsageError: a running node was left out, which new secrets would cut off.
+    """
+    view = cluster.view(sessions)
+    swarm = members(view, cluster.node(survey.manager.name)) if survey.manager else []
+    running = {member.name for member in swarm if member.state == "ready"}
+    for name in [name for name, agent in agents.items() if agent.is_server][:1]:
+        with suppress(NoAnswer):  # A stopped agent is started later.
+            rows = consul_api.json(
+                view,
+                cluster.node(name),
+                "/v1/agent/members",
+                action="list Consul's members",
+                token=agents[name].token,
+            )
+            running |= {str(row["Name"]) for row in rows if row["Status"] == _CONSUL_ALIVE}
+    _refuse_missing(cluster, running - survey.nodes.keys())
+    for name in sorted({member.name for member in swarm} - survey.nodes.keys()):
+        progress(clean(name), "warning: this node is down, and is left out of the cluster")
+    swarm.sort(key=lambda member: member.state == "ready")  # A lost node may have the same name.
+    return {member.name: member for member in swarm if member.name in survey.nodes}
+
+
+def _refuse_missing(cluster: Cluster, names: set[str]) -> None:
+    if missing := sorted(names):
+        raise UsageError(
+            f"cluster '{cluster.name}' also has the nodes {clean(', '.join(missing))}; nothing was "
+            "changed",
+            hint="name all its servers as user@address, or as NAME=user@address if NAME is not "
+            "the host name; if this workspace has an outdated state of the cluster, set "
+            "PROVISION_DIR to an empty folder",
+        )
+
+
+def _as_running(
+    cluster: Cluster,
+    survey: Survey,
+    swarm: Mapping[str, Member],
+    agents: Mapping[str, Agent],
+    *,
+    is_new: bool,
+) -> Declaration:
+    """Return the declaration with the roles and settings that the nodes have now."""
+    declaration, requested = cluster.declaration, cluster.project.shape
+    # Consul decides, because the next playbook would turn a server into a client.
+    managers = (
+        [name for name, agent in agents.items() if agent.is_server]
+        or [name for name, member in swarm.items() if member.role == "manager"]
+        or [name for name, node in survey.nodes.items() if node.swarm.get("ControlAvailable")]
+    )
+    if agents and not any(agent.is_server for agent in agents.values()):
+        raise UsageError(
+            "none of these nodes is a Consul server; nothing was changed",
+            hint="name all servers of the cluster as user@address",
+        )
+    if is_new:
+        count = requested.get("managers") or default_managers(len(declaration.nodes))
+        managers = managers or declaration.names[:count]
+        declaration = dataclasses.replace(
+            declaration,
+            has_consul=requested.get("has_consul", not swarm),
+            insecure_consul=requested.get("insecure_consul", False),
+            drain_managers=requested.get("drain_managers", False),
+        )
+    if managers:
+        declaration = declaration.with_managers(managers)
+    if agents:
+        is_secure = any(agent.token for agent in agents.values())
+        declaration = dataclasses.replace(
+            declaration, has_consul=True, insecure_consul=not is_secure
+        )
+    for name, member in swarm.items():
+        if member.availability in ("active", "pause", "drain"):
+            declaration = declaration.with_availability(name, member.availability)
+    return declaration

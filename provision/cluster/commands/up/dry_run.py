@@ -1,0 +1,164 @@
+"""Find out what the playbooks would change on the nodes of an existing cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from provision.cluster.cluster import Cluster
+from provision.cluster.commands.up import inventory_plan
+from provision.cluster.commands.up.changes import Plan, Proposal, with_changes
+from provision.cluster.inventories.merged import encrypted_names
+from provision.cluster.inventories.source import LostInventory
+from provision.cluster.model.changes import Change
+from provision.cluster.model.declaration import Declaration
+from provision.cluster.node_variables import written_variables
+from provision.cluster.project.project_file import role_variables
+from provision.cluster.steps.playbooks import PlaybookFailed, run_playbooks
+from provision.cluster.survey import versions
+from provision.runner.events import Event, HostFinished, Status, TaskStarted
+from provision.terminal import quantity
+from provision.transport.session import Sessions
+
+_SHOWN_TASKS = 3
+_ROLES = ("docker", "consul", "swarm", "monitoring")
+_HIDDEN = "(hidden)"
+
+_RESTART_FACTS = {"docker_needs_restart": "docker", "consul_needs_restart": "consul"}
+"""The roles set these facts if a running program is older than its configuration."""
+
+
+def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
+    """Return the plan with the changes that the playbooks report in check mode.
+
+    This takes about as long as the playbooks themselves, and never leads to a refusal.
+    """
+    result, present = proposal.plan, proposal.present
+    if present is None:
+        return result
+    has_consul, store = result.new.has_consul, present.store
+    verbs = ("create", "adopt", "start", "remove")
+    busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
+    nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
+    # The stored inventory describes the present declaration, so the playbooks run on that.
+    cluster = inventory_plan.carry(present, proposal.cluster)
+    cluster.use_settings(
+        proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
+    )
+    differences = [Change("version", *pair) for pair in versions.differences(cluster, nodes)]
+    changes: list[Change] = []
+    if nodes:
+        changes += playbook_changes(cluster, sessions, nodes, ["install"], "configure")
+    is_same = not any(map(result.nodes, (*verbs, "promote", "demote")))
+    if nodes and is_same and has_consul == present.has_consul:
+        # Skip Consul on an imported cluster: it lacks the server keys that the playbook copies.
+        parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
+        changes += playbook_changes(cluster, sessions, nodes, parts, "update")
+    changes += [*_switches(cluster, result.new), *differences]
+    result = with_changes(result, changes, proposal.survey)
+    variables = changed_variables(present, proposal.cluster) if result.changes else {}
+    return replace(result, variables=variables)
+
+
+def _switches(cluster: Cluster, after: Declaration) -> Iterator[Change]:
+    """Yield the switches that `up` stores and `bootstrap` applies.
+
+    A dry run does not find them, because its inventory still has the old values.
+    """
+    before = cluster.declaration
+    switches = [
+        ("autolock", bool(before.autolock), bool(after.autolock)),
+        ("draining of managers", before.drain_managers, after.drain_managers),
+    ]
+    if after.has_consul:
+        switches += [
+            ("Consul's TLS and ACLs", not before.insecure_consul, not after.insecure_consul)
+        ]
+    texts = [f"turn {name} {'on' if new else 'off'}" for name, old, new in switches if old != new]
+    for node in cluster.nodes:
+        if texts and node.swarm == "manager":
+            yield Change("configure", node.name, "store the new settings")
+            yield Change("update", node.name, ", ".join(texts))
+
+
+def playbook_changes(
+    cluster: Cluster, sessions: Sessions, nodes: Sequence[str], playbooks: Sequence[str], verb: str
+) -> Iterator[Change]:
+    """Run playbooks in check mode on running nodes, and yield the changes of each node."""
+    results, failed_nodes = _Results(), set[str]()
+    try:
+        run_playbooks(
+            cluster, playbooks, sessions=sessions, subscribers=[results], check=True, limit=nodes
+        )
+    except PlaybookFailed as error:
+        recap = error.run.recap.items()
+        failed_nodes = {name for name, tally in recap if tally.failed or tally.unreachable}
+    for node in nodes:
+        titles = list(dict.fromkeys(results.titles.get(node, ())))
+        if len(titles) > _SHOWN_TASKS:
+            titles[_SHOWN_TASKS:] = [quantity(len(titles) - _SHOWN_TASKS, "other task")]
+        if node in failed_nodes:
+            titles.append("more" if titles else "unknown; run `provision status` to see why")
+        if titles:
+            yield Change(verb, node, ", ".join(titles))
+        if (node, "docker") in results.restarts:
+            yield Change("restart", node, "restart Docker", program="docker")
+        if (node, "consul") in results.restarts:
+            yield Change("update", node, "restart Consul", program="consul")
+
+
+class _Results:
+    """Collect the titles of the tasks that would change something, and the pending restarts."""
+
+    def __init__(self) -> None:
+        self.titles: dict[str, list[str]] = {}
+        self.restarts: set[tuple[str, str]] = set()
+        self._paths: dict[int, str] = {}
+
+    def __call__(self, event: Event) -> None:
+        if isinstance(event, TaskStarted):
+            self._paths[event.task_id] = event.path
+        elif isinstance(event, HostFinished):
+            facts = event.result.get("ansible_facts") or {}
+            programs = [program for fact, program in _RESTART_FACTS.items() if facts.get(fact)]
+            self.restarts.update((event.host, program) for program in programs)
+            if event.status is Status.CHANGED and not programs:
+                title = self._paths[event.task_id].rpartition(" : ")[2]
+                self.titles.setdefault(event.host, []).append(title)
+
+
+def changed_variables(before: Cluster, after: Cluster) -> dict[str, tuple[Any, Any]]:
+    """Return the old and new value of each variable that the command changes.
+
+    None stands for a variable that is not set. Values that may be secret are hidden.
+    """
+    node = next(iter(before.endpoints), "")
+    try:
+        old, new = written_variables(before, node), written_variables(after, node)
+    except LostInventory:  # The old values are unknown.
+        return {}
+    may_be_secret = {
+        name
+        for cluster in (before, after)
+        for name in encrypted_names(cluster.store, cluster.declaration)
+    }
+    settings = (old.keys() | new.keys()) - {versions.CONSUL}
+    names = sorted(name for name in settings if old.get(name) != new.get(name))
+    specs = {name: spec for role in _ROLES if names for name, spec in role_variables(role).items()}
+    specs = {name: spec for name, spec in specs.items() if name not in may_be_secret}
+    return {
+        name: (_shown(old.get(name), specs.get(name)), _shown(new.get(name), specs.get(name)))
+        for name in names
+    }
+
+
+def _shown(value: Any, spec: Mapping[str, Any] | None) -> Any:
+    """Return a value only if a role declares that it is no secret, and it cannot contain one."""
+    if value is None or isinstance(value, bool):
+        return value
+    parts = value if isinstance(value, list) else [value]
+    is_plain = all(
+        isinstance(part, str | int | float) and not set("@?=") & set(str(part)) for part in parts
+    )
+    return value if spec is not None and not spec.get("no_log") and is_plain else _HIDDEN

@@ -1,0 +1,49 @@
+"""Tell the gate for whom it works, without passing that through every command."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+
+from provision.cluster.executor.other_project import Selection
+from provision.cluster.steps.consent import Consent
+
+
+class DryRunFinished(Exception):
+    """The gate has shown the steps, so the command must not go on to report their success."""
+
+
+@dataclass(frozen=True, slots=True)
+class Caller:
+    """The command line or program that requests a change.
+
+    Parameters:
+        selection: how it has selected the cluster; None if it knows the workspace.
+        consent: applies to commands that have no options for it.
+        check: only show the steps, and raise ``DryRunFinished``.
+        command: its name without arguments, for those who wait for its lock.
+    """
+
+    selection: Selection | None = None
+    consent: Consent = field(default_factory=Consent)
+    check: bool = False
+    command: str = ""
+
+
+_current: ContextVar[Caller] = ContextVar("caller")
+
+
+def current() -> Caller:
+    return _current.get(Caller())
+
+
+@contextmanager
+def calling(caller: Caller) -> Iterator[None]:
+    """Make changes for a caller until the block ends."""
+    token = _current.set(caller)
+    try:
+        yield
+    finally:
+        _current.reset(token)

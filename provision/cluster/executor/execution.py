@@ -1,0 +1,289 @@
+"""The executor, through which all commands change a cluster. Its rules follow from the steps."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import ExitStack, suppress
+from contextvars import ContextVar
+from dataclasses import replace
+from functools import cached_property, partial
+from pathlib import Path
+from typing import Any, TypeVar
+
+from provision.access.agent_nodes import UnreachableNodes
+from provision.access.view import NoAnswer
+from provision.cluster.cluster import Cluster, no_such_cluster
+from provision.cluster.executor import caller, other_project, unfinished
+from provision.cluster.executor.cluster_lock import ClusterLock, Managers, NoManager
+from provision.cluster.model.changes import Effect
+from provision.cluster.project.project_roles import copies_for
+from provision.cluster.steps import late_lock, ownership
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import Operation, convert_no_answer
+from provision.cluster.steps.step import Action, Approval, Reach, Step, carry_out, describe
+from provision.cluster.survey import owner
+from provision.cluster.survey.look import look, split_by_state
+from provision.cluster.survey.model import Survey
+from provision.errors import MachineError, ProvisionError, UsageError
+from provision.machines.driver import Progress
+from provision.machines.store import ClusterStore
+from provision.runner.events import Subscriber
+from provision.transport.pool import SessionPool
+
+Kind = TypeVar("Kind", bound=Operation)
+
+Planner = Callable[["Execution"], Sequence[Step]]
+"""Observes a cluster and returns the steps. It changes nothing, and may be called repeatedly."""
+
+_running: ContextVar[tuple[Execution, ...]] = ContextVar("running", default=())
+
+
+def execute(
+    workspace: Path,
+    names: str | Sequence[str],
+    plan: Planner,
+    *,
+    check: bool = False,
+    consent: Consent | None = None,
+    progress: Progress = lambda machine, line: None,
+    subscribers: Sequence[Subscriber] = (),
+) -> Any:
+    """Plan, check project and owner, ask, lock, and run the steps. Return the last one's result.
+
+    A question blocks no deployment, so the plan is made again after it. A step may call another
+    command, which then shares the locks.
+
+    Parameters:
+        names: the clusters. All are planned and approved before the first one changes.
+        check: do a dry run, which the command reports itself.
+
+    Raises:
+        UsageError: the change is refused, or has got an effect that was not approved.
+        DryRunFinished: the caller wanted only to see the steps.
+    """
+    client, executions, result = caller.current(), list[Execution](), None
+    with ExitStack() as cleanup, convert_no_answer():
+        for name in [names] if isinstance(names, str) else names:
+            store = ClusterStore(workspace, name)
+            executions += [Execution(store, progress, subscribers, check or client.check, cleanup)]
+            executions[-1].settle_and_plan(plan)
+        steps = [step for execution in executions for step in execution.steps]
+        if check or client.check:
+            return _dry_run(steps, consent)
+        approval = Approval(steps, consent or client.consent)
+        for execution in executions:
+            if execution.lock.begin(execution.steps, execution.observed_at) or approval.has_asked:
+                execution.plan(plan)
+                for step in execution.steps:
+                    approval.require(step, step.effects)
+        for execution in executions:
+            for step in execution.steps:
+                execution.lock.regain(step, execution.steps)
+                result = approval.run(replace(step, run=partial(execution.run, step)))
+    return result
+
+
+def execute_as_guest(
+    store: ClusterStore,
+    steps: Sequence[Step],
+    *,
+    check: bool = False,
+    consent: Consent | None = None,
+) -> Any:
+    """Like ``execute``, for steps that anybody with access may run, and that save no state."""
+    guard_project(store, (effect for step in steps for effect in step.effects))
+    with convert_no_answer():
+        if check or caller.current().check:
+            return _dry_run(steps, consent)
+        return carry_out(steps, consent or caller.current().consent)
+
+
+def _dry_run(steps: Sequence[Step], consent: Consent | None) -> Any:
+    """Show steps. Raises DryRunFinished unless the command reports its dry run itself."""
+    result = describe(steps, caller.current().consent.show)
+    if caller.current().check:
+        if consent and consent.yes:  # The command would not ask, so its refusal is certain.
+            quiet = replace(consent, show=lambda line: None, show_effect=None)
+            Approval(steps, quiet)
+        raise caller.DryRunFinished
+    return result
+
+
+def guard_project(store: ClusterStore, effects: Iterable[Effect]) -> None:
+    """Raise UsageError if something would be deleted or replaced in another project's cluster."""
+    if (selection := caller.current().selection) and any(effect.destroys for effect in effects):
+        other_project.guard(selection, store)
+
+
+class Execution:
+    """One command on one cluster, whose directory it locks. Planners observe through it.
+
+    Parameters:
+        check: whether this is a dry run.
+        cleanup: ends after the last step, while the directory is still locked.
+    """
+
+    def __init__(
+        self,
+        store: ClusterStore,
+        progress: Progress,
+        subscribers: Sequence[Subscriber],
+        check: bool,
+        cleanup: ExitStack,
+    ) -> None:
+        self._outer = next(
+            (e for e in _running.get() if e.store.directory == store.directory), None
+        )
+        self.store: ClusterStore = self._outer.store if self._outer else store
+        if self._outer is None:
+            cleanup.enter_context(store.lock(imported=True))
+            cleanup.callback(_running.reset, _running.set((*_running.get(), self)))
+        self.subscribers, self.check, self.cleanup = subscribers, check, cleanup
+        self.steps: Sequence[Step] = ()
+        self._progress, self._notes = progress, set[tuple[str, str]]()
+        self._is_planning, self._is_owner, self.observed_at = False, False, 0.0
+        lock = ClusterLock(self._managers, partial(self.progress, ""))
+        self.lock: ClusterLock = self._outer.lock if self._outer else lock
+
+    @cached_property
+    def sessions(self) -> SessionPool:
+        self.store.require_home()
+        return self.cleanup.enter_context(SessionPool())
+
+    @cached_property
+    def cluster(self) -> Cluster:
+        return self.read_cluster()
+
+    def read_cluster(self) -> Cluster:
+        """Return the cluster as it is saved now. Raises UsageError if it is absent or imported."""
+        self.store.require_home()
+        if (state := self.store.read()) is None:
+            raise no_such_cluster(self.store)
+        return Cluster.from_state(self.store, state)
+
+    @cached_property
+    def stopped(self) -> dict[str, str]:
+        """Return the machines that cannot answer before the first step, each with the reason."""
+        cluster = self.cluster
+        with suppress(MachineError):  # The machines of a broken driver can still be forgotten.
+            running, skip = split_by_state(cluster.endpoints, cluster.driver.machines(cluster.spec))
+            names = cluster.endpoints.keys() - running
+            return {name: skip.get(name, "its machine is absent") for name in names}
+        return {}
+
+    @cached_property
+    def survey(self) -> Survey:
+        """Return the containers, volumes and services. Only plans that need them wait for this."""
+        return look(self.cluster, self.sessions, parts=["engine"], skip=self.stopped)
+
+    def progress(self, machine: str, line: str) -> None:
+        """Show a line, but not again if the plan is repeated."""
+        if not (self._is_planning and (machine, line) in self._notes):
+            self._notes.add((machine, line))
+            self._progress(machine, line)
+
+    def operation(self, kind: type[Kind], *, complete: bool = False) -> Kind:
+        """Return full access to the nodes. Raises UsageError if they are not this workspace's.
+
+        Parameters:
+            complete: refuse a cluster if some of its machines do not exist.
+        """
+        operation = self._operation(kind)
+        if self._is_planning:
+            self._require_owner(complete=complete)
+        return operation
+
+    def bind(
+        self,
+        actions: Iterable[Action[Operation]],
+        question: str = "",
+        *,
+        terminal_only: bool = False,
+    ) -> list[Step]:
+        """Return the steps for the result of a pure planner."""
+        operation = self._operation(Operation)
+        return [a.bound(operation, question, terminal_only=terminal_only) for a in actions]
+
+    def plan(self, planner: Planner) -> None:
+        """Observe and plan afresh, and refuse steps that this workspace or project may not run."""
+        for name in ("cluster", "stopped", "survey"):
+            vars(self).pop(name, None)
+        self._is_planning, self._is_owner, self.observed_at = True, False, time.monotonic()
+        try:
+            self.steps = planner(self)
+        finally:
+            self._is_planning = False
+        guard_project(self.store, (effect for step in self.steps for effect in step.effects))
+        reach = {step.reach for step in self.steps}
+        if reach - {Reach.WORKSPACE}:
+            self.store.require_home()
+        if any(step.plays for step in self.steps):
+            is_saved = self.store.state_file.exists()
+            copies_for(self.store, self.cluster.project.folder if is_saved else None)
+        if Reach.OWNERSHIP in reach:
+            return
+        if Reach.NODES in reach:
+            self._require_owner()
+        elif Reach.MACHINES in reach:
+            owner.refuse_lost_secrets(self.cluster)
+            marks = look(self.cluster, self.sessions, parts=["owner"], skip=self.stopped)
+            owner.refuse_replaced_home(self.cluster, marks)
+
+    def settle_and_plan(self, planner: Planner) -> None:
+        """Plan. Unless that is a repair, finish the work of interrupted commands and plan again."""
+        try:
+            self.plan(planner)
+        except (ProvisionError, NoAnswer) as error:
+            is_changed = False
+            with suppress(ProvisionError, NoAnswer):  # That work may be the cause of the refusal.
+                is_changed = self._settle(asks_nodes=not isinstance(error, UsageError))
+            if not is_changed:
+                raise
+        else:
+            if any(step.repairs for step in self.steps) or not self._settle(asks_nodes=True):
+                return
+        self.plan(planner)
+
+    def run(self, step: Step) -> Any:
+        self.lock.prepare_for(step, self.steps)
+        with late_lock.offered(self.lock.acquire):
+            return step.run()
+
+    def _managers(self) -> Managers:
+        if not self.store.state_file.exists():
+            raise NoManager("the cluster does not exist yet")
+        # Agents of its own renew the lock while a step keeps the command's agents busy.
+        sessions = self.cleanup.enter_context(self.sessions.with_own_agents())
+        self.cleanup.callback(self.lock.release)
+        # The plan's cluster may have other managers than the saved one.
+        nodes = [*self.cluster.declaration.managers, *self.read_cluster().declaration.managers]
+        view = self.cluster.view(sessions, unreachable=UnreachableNodes(retry=0))
+        return Managers(view, {node.name for node in nodes}, self.sessions.has_reached)
+
+    def _operation(self, kind: type[Kind]) -> Kind:
+        return kind(self.cluster, self.sessions, partial(self.progress, ""), self.subscribers)
+
+    def _require_owner(self, *, complete: bool = False) -> None:
+        if not self._is_owner:
+            if self._outer is None:
+                unfinished.refuse_half_rebuilt(self.store)
+            if complete:
+                self.cluster.require_machines()
+            ownership.require_owner(self.cluster, self.sessions, check=self.check)
+            self._is_owner = True
+
+    def _settle(self, *, asks_nodes: bool) -> bool:
+        """Finish the work that can be finished, name the rest, and return whether there was any."""
+        if self._outer or not self._is_owner:
+            return False
+        operation, is_changed = self._operation(Operation), False
+        for work in unfinished.read(self.store, operation.view if asks_nodes else None):
+            if work.finish and not self.check:
+                self.lock.acquire()
+                work.finish(operation)
+                is_changed = True
+            else:
+                operation.progress(f"warning: {work}")
+        self.lock.release()  # A question may follow.
+        return is_changed

@@ -1,0 +1,308 @@
+"""Restrict the cluster's ports to its nodes, with an nftables table of its own.
+
+The table only drops packets to these ports, so it neither opens nor closes anything else. The nodes
+store the settings with the rules, which therefore outlast ``-e``, an import and a reclaim.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field, replace
+from ipaddress import collapse_addresses, ip_network
+from typing import Any
+
+from provision import grouping
+from provision.access import ports
+from provision.access.view import Finding, NoAnswer, Node
+from provision.agent.cluster import port_rules
+from provision.agent.cluster.port_rules import SERVICE
+from provision.agent.cluster.survey.network import TABLE
+from provision.agent.packages.aptget import LOCK_TIMEOUT
+from provision.cluster.cluster import Cluster, call_module
+from provision.cluster.model.changes import Change
+from provision.cluster.node_variables import declared_variables
+from provision.cluster.survey.interfaces import addresses_of, parse_ip
+from provision.cluster.survey.look import look, look_at_machines
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.network import data_path_port
+from provision.errors import MachineError, ProvisionError, UsageError
+from provision.machines.driver import Progress
+from provision.transport.session import Sessions
+
+SWITCH, SOURCES = "cluster_restrict_ports", "cluster_allow_from"
+
+_REMOVAL = "remove the restriction of its ports"
+
+_SWITCHES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
+
+
+@dataclass(frozen=True, slots=True)
+class Rules:
+    """The restriction on one node.
+
+    Parameters:
+        nodes: the addresses from which each node sends the cluster's traffic.
+        sources: further networks that are allowed.
+        ports: the restricted ports by protocol.
+        vxlan: the port of the overlay networks, for commands that do not ask the swarm.
+    """
+
+    nodes: Mapping[str, list[str]] = field(default_factory=dict)
+    sources: list[str] = field(default_factory=list)
+    ports: Mapping[str, list[int]] = field(default_factory=dict)
+    vxlan: int = 0
+
+    @classmethod
+    def load(cls, text: object) -> Rules:
+        """Return the rules that a node has reported; empty ones if they are damaged."""
+        try:
+            document = json.loads(str(text))
+            return cls(
+                {str(name): _networks(texts) for name, texts in document["nodes"].items()},
+                _networks(document["sources"]),
+                dict(document["ports"]),
+                int(document["vxlan"]) % 65536,
+            )
+        except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
+            return cls()
+
+    def text(self) -> str:
+        """Return the input of ``nft``, which replaces the table in one transaction."""
+        texts = [*self.sources, *(text for own in self.nodes.values() for text in own)]
+        networks: list[Any] = [ip_network(text) for text in texts]
+        rules = ['iifname { "lo", "docker0", "docker_gwbridge" } accept']
+        for version, keyword in ((4, "ip"), (6, "ip6")):
+            if allowed := [network for network in networks if network.version == version]:
+                rules.append(f"{keyword} saddr {_set(collapse_addresses(allowed))} accept")
+        rules += [
+            f"{name} dport {_set(numbers)} counter drop" for name, numbers in self.ports.items()
+        ]
+        lines = [
+            f"# {json.dumps(asdict(self))}",
+            "# Written by provision. `provision up -e cluster_restrict_ports=false` removes it.",
+            f"table {TABLE}",
+            f"delete table {TABLE}",
+            f"table {TABLE} {{",
+            "  chain input {",
+            "    type filter hook input priority -5; policy accept;",
+            *(f"    {rule}" for rule in rules),
+            "  }",
+            "}",
+        ]
+        return "\n".join(lines) + "\n"
+
+
+def is_on(cluster: Cluster, survey: Survey) -> bool:
+    """Return whether the ports are to be restricted. Without the variable, the nodes decide.
+
+    Raises:
+        UsageError: the variable is not a switch.
+    """
+    value = _variables(cluster).get(SWITCH)
+    if value is None:
+        return any(not survey.nodes[name].is_new for name in _present(survey))
+    if str(value).lower() not in _SWITCHES:
+        raise UsageError(f"{SWITCH} cannot be {value!r}", hint="set it to true or false")
+    return _SWITCHES[str(value).lower()]
+
+
+def require_valid(cluster: Cluster) -> None:
+    """Raise UsageError if a setting is not valid."""
+    is_on(cluster, Survey())
+    _sources(cluster, ())
+
+
+def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
+    """Yield the nodes whose rules `up` changes. Raises UsageError if a setting is not valid."""
+    present = _present(survey)
+    for name, rules in _outdated(cluster, survey).items():
+        if rules is None:
+            details = "remove the restriction of the cluster's ports"
+        elif name in present:
+            details = "update the restriction of the cluster's ports"
+        else:
+            details = "restrict the cluster's ports to its nodes, with nftables"
+        yield Change("configure", name, details)
+
+
+def apply(
+    cluster: Cluster, sessions: Sessions, progress: Progress, survey: Survey | None = None
+) -> None:
+    """Bring the rules of all nodes that answer in line with the settings and the declared nodes.
+
+    Parameters:
+        survey: a recent survey. If it shows that there is nothing to do, no node is asked.
+
+    Raises:
+        UsageError: a setting is not valid.
+        MachineError: a node cannot load or remove its rules.
+    """
+    if survey is not None and not _present(survey) and not is_on(cluster, survey):
+        return
+    current = _look_again(cluster, sessions, survey or Survey())
+    outdated, view = _outdated(cluster, current), cluster.view(sessions)
+
+    def update(node: Node) -> Iterator[Finding]:
+        action = "restrict the cluster's ports with nftables"
+        if (rules := outdated[node.name]) is None:
+            view.call(node, port_rules.remove, action=_REMOVAL)
+        elif view.run(node, "test", "-x", port_rules.NFT).rc and (
+            reason := _install_nft(cluster, sessions, node.name)
+        ):
+            yield NoAnswer.for_action(action, node, reason).finding
+        else:
+            view.call(node, port_rules.load, rules.text(), action=action)
+
+    if findings := view.for_each([node for node in view.nodes if node.name in outdated], update):
+        raise MachineError(
+            grouping.joined(findings),
+            hint=f"fix the cause and run the same command again, or run `provision up -e "
+            f"{SWITCH}=false`",
+        )
+    if outdated:
+        state = "are restricted to its nodes" if any(outdated.values()) else "are open again"
+        progress("", f"note: the cluster's ports {state}")
+        for name in current.silent:
+            progress(name, "warning: it keeps its old port rules until the next `provision up`")
+
+
+def remove(
+    cluster: Cluster, sessions: Sessions, names: Collection[str], progress: Progress
+) -> None:
+    """Remove the rules from servers that leave the cluster. A failure is only a warning."""
+    view = cluster.view(sessions)
+    nodes = [node for node in view.nodes if node.name in names]
+    _, findings = view.ask_each(nodes, lambda n: view.call(n, port_rules.remove, action=_REMOVAL))
+    for finding in findings:
+        progress(
+            finding.node,
+            f"warning: it {finding.problem} ({finding.reason}); if it has one, run `systemctl "
+            f"disable {SERVICE}; nft delete table {TABLE}` on it",
+        )
+
+
+def follow_removal(cluster: Cluster, sessions: Sessions, progress: Progress) -> None:
+    """Close the ports to nodes that have left. A failure is only a warning."""
+    try:
+        survey = look_at_machines(cluster, sessions, parts=["network"], disks=())
+        apply(cluster, sessions, progress, survey)
+    except ProvisionError as error:
+        progress("", f"warning: {error.message}; run `provision up` to update the port rules")
+
+
+def _install_nft(cluster: Cluster, sessions: Sessions, name: str) -> str:
+    """Return why that has failed, or "". The package lists are updated only if necessary."""
+    package = {"name": "nftables", "install_recommends": False, "lock_timeout": LOCK_TIMEOUT}
+    target, become = cluster.target(name), cluster.become(name)
+    for update in (False, True):
+        args = {**package, "update_cache": update}
+        result = call_module(sessions, target, "apt", args, 3 * LOCK_TIMEOUT, become)
+        if not result.get("failed"):
+            return ""
+    return str(result.get("msg"))
+
+
+def _look_again(cluster: Cluster, sessions: Sessions, earlier: Survey) -> Survey:
+    """Ask the nodes about the final addresses, and keep what only a full survey knows."""
+    skip = {name: why for name, why in earlier.silent.items() if name not in earlier.nodes}
+    current = look(cluster, sessions, parts=["network"], skip=skip)
+    nodes = dict(current.nodes)
+    for name in nodes.keys() & earlier.nodes.keys():
+        port = {"data_path_port": earlier.nodes[name].network.get("data_path_port")}
+        nodes[name] = replace(earlier.nodes[name], network={**nodes[name].network, **port})
+    return replace(current, nodes=nodes)
+
+
+def _present(survey: Survey) -> dict[str, Rules]:
+    texts = {name: node.network.get("restriction") for name, node in survey.nodes.items()}
+    return {name: Rules.load(text) for name, text in texts.items() if text is not None}
+
+
+def _outdated(cluster: Cluster, survey: Survey) -> dict[str, Rules | None]:
+    """Return the new rules of each node whose rules differ; None for those that lose theirs."""
+    present = _present(survey)
+    names = [name for name in cluster.declaration.names if name in survey.nodes]
+    own = [rules for name, rules in present.items() if not survey.nodes[name].is_new]
+    sources = _sources(cluster, own)
+    if not is_on(cluster, survey):
+        return dict.fromkeys(name for name in names if name in present)
+    nodes = {node.name: _senders(cluster, survey, node, own) for node in cluster.nodes}
+    vxlan = data_path_port(cluster, survey, max((rules.vxlan for rules in own), default=0))
+    wanted = {name: Rules(nodes, sources, _ports(cluster, name, vxlan), vxlan) for name in names}
+    return {
+        name: rules
+        for name, rules in wanted.items()
+        if rules != present.get(name) or not survey.nodes[name].network.get("is_restricted")
+    }
+
+
+def _variables(cluster: Cluster) -> Mapping[str, Any]:
+    return declared_variables(cluster, cluster.declaration.managers[0].name)
+
+
+def _networks(texts: Any) -> list[str]:
+    """Return addresses and networks in CIDR notation. Raises ValueError for other text."""
+    # The name of an IPv6 scope can be any text.
+    return sorted({str(ip_network(str(text).replace("%", " "), strict=False)) for text in texts})
+
+
+def _sources(cluster: Cluster, present: Sequence[Rules]) -> list[str]:
+    """Return the further networks that are allowed. Without the variable, the nodes keep theirs."""
+    value = _variables(cluster).get(SOURCES)
+    if value is None:
+        return present[0].sources if present else []
+    try:
+        return _networks(value if isinstance(value, list) else str(value).replace(",", " ").split())
+    except ValueError as error:
+        raise UsageError(
+            f"{SOURCES} is not valid: {error}",
+            hint="list IP addresses or networks, such as 192.0.2.7 or 10.8.0.0/24",
+        ) from None
+
+
+def _senders(cluster: Cluster, survey: Survey, node: Node, present: Sequence[Rules]) -> list[str]:
+    """Return the addresses from which a node may send the cluster's traffic.
+
+    Its other addresses stay out, because anyone can forge a public one in a UDP packet.
+    """
+    texts: list[object] = [node.address, cluster.endpoints[node.name].listen_address]
+    answer = survey.nodes.get(node.name)
+    if answer is None:
+        known = present[0].nodes.get(node.name, []) if present else []
+        return _networks([*known, *filter(None, map(parse_ip, texts))])
+    variables, own = declared_variables(cluster, node.name), addresses_of(answer)
+    texts += [answer.network.get("swarm"), answer.network.get("data_path")]
+    texts += [variables.get("swarm_advertise_address"), variables.get("swarm_data_path_address")]
+    ips = [ip for ip in map(parse_ip, texts) if ip]
+    ips += [address.ip for address in own if address.interface in texts]
+    # The kernel may send from another address than the one that the node advertises.
+    sources, networks = answer.network.get("sources"), _networks(ips)
+    for peer in cluster.nodes if isinstance(sources, dict) else ():
+        with suppress(ValueError, KeyError):
+            networks += _networks([answer.network["sources"][str(parse_ip(peer.address))]])
+    return sorted(set(networks))
+
+
+def _ports(cluster: Cluster, name: str, vxlan: int) -> dict[str, list[int]]:
+    """Return the ports to restrict on a node, by protocol. The metrics have their own list."""
+    variables, endpoint = declared_variables(cluster, name), cluster.endpoints.get(name)
+    parts = {"swarm", *(["consul"] if cluster.has_consul else [])}
+    if _SWITCHES.get(str(variables.get("docker_tls")).lower(), True):
+        parts.add("docker")
+    apis = {ports.ENGINE: "docker_tls_port", ports.CONSUL_HTTPS: "consul_https_port"}
+    numbers: dict[str, set[int]] = {"tcp": set(), "udp": set()}
+    for port in ports.cluster_ports(data_path_port=vxlan):
+        if port.part in parts and port.number not in apis:
+            numbers[port.protocol].add(port.number)
+        elif port.part in parts and cluster.declaration.node(name).is_server:
+            # The controller reaches the APIs of created machines directly or at forwarded ports.
+            text = str(variables.get(apis[port.number]))
+            numbers["tcp"].add(int(text) if text.isdecimal() else port.number)
+    numbers["tcp"] -= {22, endpoint.port if endpoint else 22}
+    return {protocol: sorted(own) for protocol, own in numbers.items()}
+
+
+def _set(elements: Iterable[object]) -> str:
+    return f"{{ {', '.join(map(str, elements))} }}"

@@ -1,0 +1,63 @@
+"""Ask before a command stops, moves or deletes something."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from provision.cluster.model.changes import Effect
+from provision.errors import UsageError
+
+
+@dataclass(frozen=True, slots=True)
+class Consent:
+    """What the user has allowed in advance, and how to ask for the rest.
+
+    Parameters:
+        yes: approves everything except the loss of data that a service or container uses.
+        delete_volumes: approves that loss.
+        show: prints a line.
+        prompt: asks a question, and raises an error unless the answer is yes. None if there is no
+            terminal.
+        option: the option that sets ``yes``.
+        show_effect: gets the effects in place of ``show``.
+    """
+
+    yes: bool = False
+    delete_volumes: bool = False
+    show: Callable[[str], None] = lambda line: None
+    prompt: Callable[[str], object] | None = None
+    option: str = "--yes"
+    show_effect: Callable[[Effect], object] | None = None
+
+    def ask(self, effects: Sequence[Effect], question: str = "Continue?") -> None:
+        """Show the effects of a command, and return if they are approved.
+
+        Raises:
+            UsageError: they need an option that was not given.
+        """
+        for effect in effects:
+            if self.show_effect:
+                self.show_effect(effect)
+            else:
+                self.show(str(effect))
+        losses = [] if self.delete_volumes else [e for e in effects if e.loses_data]
+        if self.yes and not losses:
+            return
+        if self.prompt is not None and not self.yes:
+            names = "; ".join(effect.subject for effect in losses)
+            self.prompt(f"This deletes data for good: {names}. {question}" if losses else question)
+        elif losses:
+            raise UsageError(
+                "nothing was changed, because this would delete data that is or may be in use:"
+                + "".join(f"\n  {effect.subject}" for effect in losses),
+                hint="copy the data to another place first, as `provision node drain --move-data "
+                "NODE` does for services; once you no longer need it, add "
+                + ("--delete-volumes" if self.yes else "--yes --delete-volumes"),
+            )
+        else:
+            raise UsageError(
+                "nothing was changed, because this command needs confirmation and standard input "
+                "is not a terminal",
+                hint=f"use {self.option} to confirm it",
+            )

@@ -1,0 +1,59 @@
+"""Repair what Docker leaves broken after nodes have joined, left or restarted."""
+
+from __future__ import annotations
+
+from provision.access import snapshot
+from provision.cluster.steps.operation import Operation, convert_no_answer
+from provision.cluster.swarm import restart
+from provision.cluster.swarm.after_restart import restart_docker
+from provision.cluster.swarm.after_restart import revive_services as revive_services
+from provision.errors import MachineError
+from provision.terminal import clean
+from provision.verify.checks import network, network_agents
+
+_SHORT_WAIT = 15.0
+_REJOIN_TIMEOUT = 60.0
+"""Seconds between the attempts of a network agent to find the others again."""
+
+
+@convert_no_answer()
+def mend_networks(operation: Operation) -> None:
+    """Remove stale interfaces, and restart the Engines that are cut off from overlay networks.
+
+    After `docker swarm leave`, Docker can keep port 7946, and then fails to start its network
+    agent when it joins.
+
+    Raises:
+        MachineError: a network agent fails again after the restart.
+    """
+    view, cluster, restarted = operation.view, operation.cluster, set()
+    for finding in network_agents.interfaces.findings(view):
+        node = cluster.node(finding.node)
+        stale = snapshot.of(view, node, "interfaces").stale_interfaces if finding.is_final else ()
+        for name in stale:
+            view.output(node, "ip", "link", "delete", "dev", name, action="remove an interface")
+            operation.progress(clean(f"note: {node.name}: removed the stale interface {name}"))
+    while findings := network_agents.gossip.settle(view, _SHORT_WAIT):
+        is_blocked = not findings[0].is_final and bool(network.find_blocked(view))
+        if not (findings[0].is_final or is_blocked):
+            findings = network_agents.gossip.settle(view, _REJOIN_TIMEOUT)
+        if not findings:
+            return
+        finding = findings[0]
+        text = clean(f"{finding.node} {finding.problem}: {finding.reason}")
+        if finding.node in restarted and finding.is_final:
+            raise MachineError(
+                text, hint="correct that on the node, and run the same command again"
+            )
+        if (
+            is_blocked
+            or finding.node in restarted
+            or not isinstance(finding, network_agents.CutOff)
+        ):
+            operation.progress(f"warning: {text}; run `provision verify` to test the network")
+            return
+        restart.require_allowed(cluster, finding.node, text)
+        operation.progress(f"note: {text}; restarting its Docker")
+        with restart.out_of_service(operation, node := cluster.node(finding.node)):
+            restart_docker(operation, node)
+        restarted.add(finding.node)

@@ -1,0 +1,108 @@
+"""Containers that write rows as a database does."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+
+from tests.simulator.images import image_id
+
+
+@dataclass
+class Container:
+    """A container that needs some seconds to stop, and writes a last row then."""
+
+    machine: object
+    name: str
+    mounts: list
+    image: str = "app:1"
+    labels: dict = field(default_factory=dict)
+    build: str = ""
+    is_running: bool = True
+    stop_seconds: float = 5
+    stops_at: float = math.inf
+    stops: int = 0
+    environment: dict = field(default_factory=dict)
+    moved: dict = field(default_factory=dict)
+    """The volumes that have got the folders of its own, which it goes on writing to."""
+    inodes: list = field(default_factory=list)
+
+    def mount(self):
+        """Hold the present folders of its mounts, even if they are renamed later."""
+        for mount in self.mounts:
+            if mount["Type"] == "volume":
+                settings = mount.get("VolumeOptions") or {}
+                options = (settings.get("DriverConfig") or {}).get("Options")
+                self.machine.create_volume(mount["Source"], settings.get("Labels"), options)
+        self.inodes = self._inodes()
+
+    def _inodes(self):
+        paths = (self.machine.path(m["Source"]) for m in self.mounts if m.get("ReadOnly"))
+        return [path.stat().st_ino for path in paths if path.exists()]
+
+    @property
+    def reads_replaced_files(self):
+        return self.inodes != self._inodes()
+
+    @property
+    def service(self):
+        return self.name.partition(".")[0]
+
+    @property
+    def sources(self):
+        """Return the data that it writes to, by the names of ``Machine.resolve``."""
+        return [self._source(mount) for mount in self.mounts if not mount.get("ReadOnly")]
+
+    def _source(self, mount):
+        return self.machine.resolve(self.moved.get(mount["Source"], mount["Source"]))
+
+    def folder(self, target):
+        """Return the folder on the machine that it has mounted at a target."""
+        (mount,) = (mount for mount in self.mounts if mount["Target"] == target)
+        return self.machine.path(self._source(mount))
+
+    @property
+    def state(self):
+        is_paused = self.name in (self.machine.read("paused") or "").split()
+        return "paused" if is_paused else "running" if self.is_running else "exited"
+
+    def write(self):
+        for source in self.sources if self.state == "running" else ():
+            rows = self.machine.lab.written[source]
+            rows.add(row := f"row-{len(rows)}")
+            self.machine.put(source, row)
+
+    def signal(self):
+        self.stops_at = min(self.stops_at, self.machine.lab.now + self.stop_seconds)
+
+    def stop(self):
+        self.write()
+        self.is_running, self.stops = False, self.stops + 1
+
+    def describe(self, identity):
+        names = {
+            "Id": identity,
+            "Name": f"/{self.name}",
+            "Names": [f"/{self.name}"],
+            "Image": self.image,
+            "ImageID": image_id(self.build),
+        }
+        return names | {
+            "State": self.state,
+            "Labels": self.labels,
+            "Mounts": list(map(self._describe_mount, self.mounts)),
+            "HostConfig": {},
+            "Created": 0,
+        }
+
+    def _describe_mount(self, mount):
+        row = {
+            "Type": mount["Type"],
+            "Source": mount["Source"],
+            "Destination": mount.get("Target", "/data"),
+            "RW": not mount.get("ReadOnly"),
+        }
+        if mount["Type"] == "volume":
+            mountpoint = str(self.machine.mountpoint(mount["Source"]))
+            row |= {"Name": mount["Source"], "Source": mountpoint, "Driver": "local"}
+        return row
