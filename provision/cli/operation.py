@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from provision.cluster.steps.operation import Operation
     from provision.cluster.steps.step import Step
 
-    Kind = TypeVar("Kind", bound=Operation)
+    OperationType = TypeVar("OperationType", bound=Operation)
 
 delete_volumes_option = click.option(
     "--delete-volumes",
@@ -62,8 +62,8 @@ def gated(function: Callable[..., Any]) -> Callable[..., Any]:
 
 def change_cluster(
     ctx: click.Context,
-    kind: type[Kind],
-    plan: Callable[[Kind], Sequence[Step]],
+    kind: type[OperationType],
+    plan: Callable[[OperationType], Sequence[Step]],
     *,
     complete: bool = True,
     **rules: Any,
@@ -126,8 +126,8 @@ def open_cluster(ctx: click.Context) -> Cluster:
 
 @contextmanager
 def open_operation(
-    ctx: click.Context, kind: type[Kind], *, complete: bool = True, exclusive: bool = True
-) -> Iterator[Kind]:
+    ctx: click.Context, kind: type[OperationType], *, complete: bool = True, exclusive: bool = True
+) -> Iterator[OperationType]:
     """Start an operation on the selected cluster, and show its progress.
 
     Parameters:

@@ -14,6 +14,7 @@ from provision.cli.operation import delete_volumes_option
 from provision.cli.output import fitted, heading, node_table, paragraph, steps
 from provision.cli.shape_options import pairs, request_from, shape_options, up_command
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
+from provision.cluster.model.changes import Kind, Verb
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
@@ -246,6 +247,6 @@ def _document(name: str, plan: Plan) -> dict[str, Any]:
                 "loses_data": effect.loses_data,
             }
             for effect in plan.effects
-            if effect.kind != "node" and effect.verb != "replace"  # These repeat a change.
+            if effect.kind != Kind.NODE and effect.verb != Verb.REPLACE  # These repeat a change.
         ],
     }

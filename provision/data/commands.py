@@ -10,7 +10,7 @@ from pathlib import Path
 
 from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import pins, rejoin
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action, Step
@@ -100,7 +100,7 @@ def restore(
     for line in contents.left_out(item for item in backup.items() if _concerns(item, request)):
         operation.progress(clean(f"warning: not saved, and so not restored: {line}"))
     planner = partial(plan_restore, backup=backup, request=request)
-    return _planned(operation, snapshot, planner, Effect("replace", "the", str(request)))
+    return _planned(operation, snapshot, planner, Effect(Verb.REPLACE, Kind.PART, f"the {request}"))
 
 
 def _concerns(item: Item, request: Request) -> bool:
@@ -161,7 +161,7 @@ def rehoming(
     """Return the steps of `cluster home`."""
     node = named and operation.cluster.node(named).name
     planner = partial(move.plan_home, service=service, named=node, with_data=with_data, empty=empty)
-    home = Effect("replace", "the home of service", service)
+    home = Effect(Verb.REPLACE, Kind.PART, f"the home of service {service}")
     return _planned(operation, observe.observe(operation), planner, home)
 
 
@@ -171,7 +171,9 @@ def _planned(
     """Plan twice, because only the files that get out of use are worth measuring."""
     snapshot = with_images(operation, snapshot)
     effects = (effect for step in planner(snapshot).steps for effect in step.effects())
-    sources = {e.name for e in effects if e.verb == "keep" and e.kind in ("volume", "folder")}
+    sources = {
+        e.name for e in effects if e.verb == Verb.KEEP and e.kind in (Kind.VOLUME, Kind.FOLDER)
+    }
     plan = planner(observe.with_copies(operation, snapshot, sources, measure=True))
     pinned = [name for step in plan.steps if isinstance(step, Tie) for name in step.replicas]
     steps = [

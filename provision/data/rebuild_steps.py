@@ -15,8 +15,8 @@ from provision.cluster import journal
 from provision.cluster.commands.bootstrap.command import bootstrap
 from provision.cluster.commands.up.changes import Proposal
 from provision.cluster.consul import backup as consul_backup
-from provision.cluster.executor.execution import Execution, Kind
-from provision.cluster.model.changes import Effect
+from provision.cluster.executor.execution import Execution, OperationType
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.data import repository_disks
 from provision.cluster.nodes.data.last_backup import LastBackup
@@ -99,7 +99,9 @@ class Rebuilding:
     def effects(self, proposal: Proposal) -> Iterator[Effect]:
         yield from proposal.plan.effects
         if proposal.present:
-            yield Effect("replace", "cluster", self.store.name, details="by the one in the backup")
+            yield Effect(
+                Verb.REPLACE, Kind.CLUSTER, self.store.name, details="by the one in the backup"
+            )
         if "data" not in self.completed:
             yield from self.workloads.effects(proposal.survey.nodes)
         if not (self.obstacle or "swarm" in self.completed):
@@ -107,9 +109,9 @@ class Rebuilding:
                 yield from of_engine(proposal.survey, manager.name, "if it gets the swarm's state")
         if any(node.owner.get("consul") for node in proposal.survey.nodes.values()):
             yield Effect(
-                "keep",
-                "Consul's",
-                "present data",
+                Verb.KEEP,
+                Kind.PART,
+                "Consul's present data",
                 details="as a snapshot in the cluster's directory",
             )
 
@@ -127,7 +129,7 @@ class Rebuilding:
             return content, f"the swarm's certificate has expired at {about.expires}"
         return content, "Docker cannot restore a swarm with autolock" if about.locked else ""
 
-    def operation(self, kind: type[Kind]) -> Kind:
+    def operation(self, kind: type[OperationType]) -> OperationType:
         self.execution.cluster = self.execution.read_cluster()
         self.execution.cluster.use_settings(None, self.variables)
         return self.execution.operation(kind)

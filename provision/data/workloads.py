@@ -15,7 +15,7 @@ from provision.agent.cluster.data_staging import create_folder
 from provision.agent.docker.convergence import STABLE_SECONDS
 from provision.agent.docker.service_state import is_job, is_periodic
 from provision.cluster.connections.engines import engine_errors, manager_of
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Verb
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.placement import rejoin, rules
 from provision.cluster.placement.updates import update
@@ -62,7 +62,7 @@ class Workloads:
                 continue
             for source in part.paths:
                 if source not in part.read_only:
-                    yield data_effect("keep", source, node, "renamed, if it has files")
+                    yield data_effect(Verb.KEEP, source, node, "renamed, if it has files")
 
     def restore(self, operation: SwarmOperation) -> None:
         """Put the data and the images on the nodes, which are in no swarm yet."""

@@ -12,7 +12,7 @@ from typing import Any, Literal
 from provision.cluster.cluster import Cluster
 from provision.cluster.executor import unfinished
 from provision.cluster.executor.execution import Execution, Planner, execute, guard_project
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action, Reach, Step
 from provision.machines.driver import Progress
@@ -37,7 +37,7 @@ def change(
     **options: Any,
 ) -> Any:
     def steps(execution: Execution) -> list[Step]:
-        guard_project(execution.store, [Effect("delete", "", "")] * destroys)
+        guard_project(execution.store, [Effect(Verb.DELETE, Kind.PART, "")] * destroys)
         if prepare:
             prepare(execution.cluster)
         reach = _REACH.get(scope, Reach.OWNERSHIP)

@@ -14,7 +14,7 @@ from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.executor.execution import Execution
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes.commands import membership_plan
 from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.machine_steps import Start
@@ -187,7 +187,9 @@ def losses(survey: Survey, names: Collection[str]) -> Iterator[Effect]:
 
 def waiting(survey: Survey, names: Collection[str]) -> Iterator[Effect]:
     return (
-        Effect("stop", "service", fate.task.service, name, f"it waits for {', '.join(fate.data)}")
+        Effect(
+            Verb.STOP, Kind.SERVICE, fate.task.service, name, f"it waits for {', '.join(fate.data)}"
+        )
         for name in names
         for fate in fates(survey, name)
         if fate.data and not fate.task.is_global
@@ -197,7 +199,9 @@ def waiting(survey: Survey, names: Collection[str]) -> Iterator[Effect]:
 def of_drain(operation: Operation, node: Node) -> list[Effect]:
     details = "it waits for its data in {}; --move-data moves both"
     return [
-        Effect("stop", "service", home.service, node.name, details.format(", ".join(home.data)))
+        Effect(
+            Verb.STOP, Kind.SERVICE, home.service, node.name, details.format(", ".join(home.data))
+        )
         for home in Homes.read(operation.view).in_use()
         if home.node == node.name
     ]
@@ -208,10 +212,10 @@ def of_replacement(
 ) -> list[Effect]:
     volumes = [volume for volume in effects.volumes_on(survey, node) if volume.name in carried]
     users = {service for volume in volumes for service in volume.services}
-    return [effects.volume_effect("keep", v, "copied to the new machine") for v in volumes] + [
-        replace(effect, verb="restart", details="it is down until the new machine has joined")
-        if effect.kind == "service" and (effect.name in users or effect.verb == "stop")
+    return [effects.volume_effect(Verb.KEEP, v, "copied to the new machine") for v in volumes] + [
+        replace(effect, verb=Verb.RESTART, details="it is down until the new machine has joined")
+        if effect.kind == Kind.SERVICE and (effect.name in users or effect.verb == Verb.STOP)
         else effect
         for effect in effects.of_removal(survey, [node], force=force)
-        if effect.kind != "volume" or effect.name not in carried
+        if effect.kind != Kind.VOLUME or effect.name not in carried
     ]

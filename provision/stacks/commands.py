@@ -12,7 +12,7 @@ from provision.agent.docker.stack import stack_result
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.source import ImageSource
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.step import CheckableAction
 from provision.compose.stack import Stack
 from provision.errors import ProvisionError
@@ -116,7 +116,7 @@ class RemoveStack(CheckableAction[Cluster]):
         return f"remove stack {self.name}"
 
     def effects(self) -> list[Effect]:
-        return [Effect("delete", "stack", self.name)]
+        return [Effect(Verb.DELETE, Kind.STACK, self.name)]
 
     def run(self, cluster: Cluster, /, *, check: bool = False) -> None:
         if not remove_stack(

@@ -27,7 +27,7 @@ from provision.cli.deprecated.alias import alias, find_service, manager
 from provision.cli.deprecated.update_options import apply_settings, setting_options
 from provision.cli.operation import change_services, gated, open_cluster
 from provision.cli.output import progress
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import Action
 from provision.errors import TaskFailed, UsageError
@@ -74,7 +74,11 @@ class _Change(Action[Engine]):
 
     def effects(self) -> list[Effect]:
         return [
-            Effect("change" if self.change else "delete", "service", self.service["Spec"]["Name"])
+            Effect(
+                Verb.CHANGE if self.change else Verb.DELETE,
+                Kind.SERVICE,
+                self.service["Spec"]["Name"],
+            )
         ]
 
     def run(self, engine: Engine) -> None:

@@ -13,7 +13,7 @@ from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.executor.execution import Execution, execute
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.data import saved_volumes
@@ -69,7 +69,7 @@ def down(
     machines: list[Machine] = []
 
     def plan(execution: Execution) -> list[Step]:
-        store, end = execution.store, Effect("delete", "cluster", name)
+        store, end = execution.store, Effect(Verb.DELETE, Kind.CLUSTER, name)
         if store.imported.exists():
             question = f"Forget the imported cluster '{name}'?"
             return [ForgetCluster(store.directory).bound(execution, question)]
@@ -221,10 +221,10 @@ def _refuse_replaced_containers(cluster: Cluster, machines: Sequence[Machine]) -
 
 def _effects(survey: Survey, created: Sequence[Machine], departure: Departure) -> list[Effect]:
     names = [machine.name for machine in created]
-    effects = [Effect("delete", "machine", name) for name in names]
-    effects += [effect for effect in of_removal(survey, names) if effect.verb == "delete"]
+    effects = [Effect(Verb.DELETE, Kind.MACHINE, name) for name in names]
+    effects += [effect for effect in of_removal(survey, names) if effect.verb == Verb.DELETE]
     if not departure.servers:
-        effects += [Effect("delete", "service", service.name) for service in survey.services]
+        effects += [Effect(Verb.DELETE, Kind.SERVICE, service.name) for service in survey.services]
     return [*effects, *departure.effects()]
 
 
@@ -267,7 +267,7 @@ def _unlock_key(store: ClusterStore) -> list[Effect]:
     with suppress(DataError):  # Damaged secrets must not keep a cluster from being forgotten.
         if autolock.KEY in store.read_secrets():
             advice = "managers need it after a restart; `docker swarm unlock-key` prints it"
-            return [Effect("delete", "the", "swarm's unlock key", details=advice)]
+            return [Effect(Verb.DELETE, Kind.PART, "the swarm's unlock key", details=advice)]
     return []
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from provision.access.swarm import answering_manager
 from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.nodes.data import last_backup
 from provision.cluster.steps.operation import Operation
@@ -91,7 +91,9 @@ def plan_installation(operation: Operation, node: str | None) -> list[Step]:
     previous = _read_variables(cluster.store).get("monitoring_host")
     expected = expected_restarts.restarts(survey, everywhere=not previous)
     if previous and previous != host.name:
-        expected += [Effect("stop", "program", "Prometheus", str(previous), "its metrics stay")]
+        expected += [
+            Effect(Verb.STOP, Kind.PROGRAM, "Prometheus", str(previous), "its metrics stay")
+        ]
     variables = {} if has_consul else {"monitoring_hosts": "all"}
     configuration = ConfigureEngines("monitoring", expected=expected, variables=variables)
     actions = Declare(host), configuration, AwaitMetrics(host)

@@ -27,7 +27,7 @@ from provision.cluster.images.registry import (
     variables_file,
 )
 from provision.cluster.images.source import archive_source
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.common import RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action, Step
@@ -99,9 +99,9 @@ def run(
             registry = replace(registry, image=OFFICIAL_IMAGE)
         has_run = variables_file(execution.store).exists()
         old = registry_of(execution.cluster) if has_run else registry
-        effect = Effect("restart", "service", "registry", old.node)
+        effect = Effect(Verb.RESTART, Kind.SERVICE, "registry", old.node)
         if old.node != registry.node:
-            effect = Effect("move", "service", "registry", old.node, "without its images")
+            effect = Effect(Verb.MOVE, Kind.SERVICE, "registry", old.node, "without its images")
         start = RunPlaybook(
             "registry",
             f"run the registry {registry.address} on {registry.node}",

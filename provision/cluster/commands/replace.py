@@ -21,6 +21,7 @@ from provision.cluster.commands.up.observe import refuse_lost_keys
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name
+from provision.cluster.model.changes import Verb
 from provision.cluster.nodes.creation import check_prepare
 from provision.cluster.nodes.data import replacement, saved_volumes
 from provision.cluster.nodes.data.saved_volumes import SavedVolumes
@@ -119,7 +120,7 @@ def replace(
         snapshot = dataclasses.replace(snapshot, survey=survey, declaration=declaration)
         saving = SaveData(old.name, cargo)
         plan = plan_replacement(snapshot, old.name, carried, saving, force=force, wait=wait)
-        losses = [e.subject for step in plan for e in step.effects() if e.verb == "delete"]
+        losses = [e.subject for step in plan for e in step.effects() if e.verb == Verb.DELETE]
         if approve is not None and losses not in approved:
             approve(losses)
             approved.append(losses)

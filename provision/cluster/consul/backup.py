@@ -19,7 +19,7 @@ from provision.cluster.connections import node_ssh
 from provision.cluster.consul.access import FIND_PROGRAM, find
 from provision.cluster.consul.reconcile import Reconcile, record_issuer, restarts
 from provision.cluster.consul.snapshot import origin_of
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
 from provision.cluster.steps.step import Action
@@ -174,7 +174,7 @@ class RestoreSnapshot(Action[Operation]):
         return f"restore {self.file}"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("replace", "Consul's", "state")]
+        return [Effect(Verb.REPLACE, Kind.PART, "Consul's state")]
 
     def run(self, operation: Operation, /) -> None:
         cluster = operation.cluster
@@ -193,7 +193,14 @@ class AddManagementToken(Action[Operation]):
         return "add this cluster's management token"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("restart", "Consul's", "leader", details="if the snapshot has other tokens")]
+        return [
+            Effect(
+                Verb.RESTART,
+                Kind.PART,
+                "Consul's leader",
+                details="if the snapshot has other tokens",
+            )
+        ]
 
     def run(self, operation: Operation, /) -> None:
         view, hint = operation.view, "run `journalctl -u consul` on the servers to see why"

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from provision import grouping
 from provision.access import units
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.steps.step import Action
 from provision.errors import MachineError
@@ -120,7 +120,9 @@ def reconcile(
 
 def restarts(nodes: Iterable[Node], condition: str = "") -> list[Effect]:
     """Return the effects of restarting Consul on nodes."""
-    return [Effect("restart", "Consul's", "agent", node.name, condition) for node in nodes]
+    return [
+        Effect(Verb.RESTART, Kind.PART, "Consul's agent", node.name, condition) for node in nodes
+    ]
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from provision.access import units
 from provision.access.ports import CONSUL_RPC
 from provision.access.view import UNREACHABLE, Node
 from provision.cluster.consul.reconcile import restarts
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation, consul_data
 from provision.cluster.steps.step import Action
 from provision.errors import MachineError
@@ -71,7 +71,7 @@ class ReplacePeers(Action[Operation]):
         return "form Consul from the remaining servers"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("replace", "Consul's", "servers"), *restarts(self.servers)]
+        return [Effect(Verb.REPLACE, Kind.PART, "Consul's servers"), *restarts(self.servers)]
 
     def run(self, operation: Operation, /) -> None:
         view, servers = operation.view, self.servers

@@ -9,6 +9,7 @@ from typing import Any
 from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
 from provision.agent.cluster.swarm_lock import run
 from provision.cluster.executor.lock import EXPIRY, Lock
+from provision.cluster.model.changes import Kind, Verb
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.steps.step import Reach, Step
 from provision.errors import ProvisionError
@@ -49,10 +50,10 @@ class ClusterLock:
     def prepare_for(self, step: Step, steps: Sequence[Step]) -> None:
         """Unlock if a step ends the quorum, because that is impossible afterward."""
         if self._lock:
-            leaving = {e.name for e in step.effects if e.kind in ("machine", "node")}
+            leaving = {e.name for e in step.effects if e.kind in (Kind.MACHINE, Kind.NODE)}
             self._managers.ask_last(leaving)
             is_final = leaving and all(other.reach is Reach.MACHINES for other in steps)
-            if any((e.verb, e.kind) == ("delete", "cluster") for e in step.effects) or (
+            if any((e.verb, e.kind) == (Verb.DELETE, Kind.CLUSTER) for e in step.effects) or (
                 is_final and not self._managers.have_quorum_without(leaving)
             ):
                 self.release()

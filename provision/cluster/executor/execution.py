@@ -31,7 +31,7 @@ from provision.machines.store import ClusterStore
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
-Kind = TypeVar("Kind", bound=Operation)
+OperationType = TypeVar("OperationType", bound=Operation)
 
 Planner = Callable[["Execution"], Sequence[Step]]
 """Observes a cluster and returns the steps. It changes nothing, and may be called repeatedly."""
@@ -183,7 +183,7 @@ class Execution:
             self._notes.add((machine, line))
             self._progress(machine, line)
 
-    def operation(self, kind: type[Kind], *, complete: bool = False) -> Kind:
+    def operation(self, kind: type[OperationType], *, complete: bool = False) -> OperationType:
         """Return full access to the nodes. Raises UsageError if they are not this workspace's.
 
         Parameters:
@@ -261,7 +261,7 @@ class Execution:
         view = self.cluster.view(sessions, unreachable=UnreachableNodes(retry=0))
         return Managers(view, {node.name for node in nodes}, self.sessions.has_reached)
 
-    def _operation(self, kind: type[Kind]) -> Kind:
+    def _operation(self, kind: type[OperationType]) -> OperationType:
         return kind(self.cluster, self.sessions, partial(self.progress, ""), self.subscribers)
 
     def _require_owner(self, *, complete: bool = False) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from enum import StrEnum
 
 from provision.terminal import clean
 
@@ -32,19 +33,55 @@ class Change:
     new: object = None
 
 
+class Verb(StrEnum):
+    """What happens to something. The values appear in messages and in JSON."""
+
+    STOP = "stop"
+    RESTART = "restart"
+    MOVE = "move"
+    DELETE = "delete"
+    REPLACE = "replace"
+    KEEP = "keep"
+    CREATE = "create"
+    UPDATE = "update"
+    CHANGE = "change"
+    EXPIRE = "expire"
+    """An old version of a secret or config is removed, which nothing uses or can roll back to."""
+
+
+class Kind(StrEnum):
+    """What an effect concerns. The values precede its name in messages, and appear in JSON."""
+
+    CLUSTER = "cluster"
+    MACHINE = "machine"
+    NODE = "node"
+    PROGRAM = "program"
+    STACK = "stack"
+    SERVICE = "service"
+    CONTAINER = "container"
+    VOLUME = "volume"
+    FOLDER = "folder"
+    IMAGE = "image"
+    NETWORK = "network"
+    SECRET = "secret"
+    CONFIG = "config"
+    ALL = "all"
+    """Several things that are not listed one by one. The name is a plural, such as "volumes"."""
+    PART = ""
+    """Any other part of the cluster. The name says what it is, such as "Consul's state"."""
+
+
 @dataclass(frozen=True, slots=True)
 class Effect:
     """What a command does to something on a node.
 
     Parameters:
-        verb: ``stop``, ``restart``, ``move``, ``delete``, ``replace`` or ``keep``.
-        kind: such as ``volume``, ``folder``, ``container``, ``service`` or ``machine``.
         node: "" for something that belongs to the whole cluster.
         loses_data: whether data that a service or container uses is lost, or may be.
     """
 
-    verb: str
-    kind: str
+    verb: Verb
+    kind: Kind
     name: str
     node: str = ""
     details: str = ""
@@ -52,7 +89,7 @@ class Effect:
 
     @property
     def destroys(self) -> bool:
-        return self.verb in ("delete", "replace")
+        return self.verb in (Verb.DELETE, Verb.REPLACE)
 
     @property
     def subject(self) -> str:
@@ -65,4 +102,4 @@ class Effect:
         return f"will {_FUTURE.get(self.verb, self.verb)}: {self.subject}"
 
 
-_FUTURE = {"delete": "be deleted", "replace": "be replaced", "keep": "be kept"}
+_FUTURE = {Verb.DELETE: "be deleted", Verb.REPLACE: "be replaced", Verb.KEEP: "be kept"}

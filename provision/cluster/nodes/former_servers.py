@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes import port_restriction
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import data_directory
@@ -89,23 +89,29 @@ class Departure:
         nodes = [self.survey.nodes[name] for name in self.servers if name in self.survey.nodes]
         reason = "this cluster did not form it alone, or cannot tell"
         if names := self._leavers("swarm"):
-            yield Effect("delete", "the", "swarm", names, "with its services, secrets and configs")
-            yield from (Effect("delete", "service", entry.name) for entry in self.survey.services)
+            yield Effect(
+                Verb.DELETE, Kind.PART, "the swarm", names, "with its services, secrets and configs"
+            )
+            yield from (
+                Effect(Verb.DELETE, Kind.SERVICE, entry.name) for entry in self.survey.services
+            )
         if names := ", ".join(node.name for node in nodes if self._stays_in_swarm(node)):
-            yield Effect("keep", "the", "swarm", names, reason)
+            yield Effect(Verb.KEEP, Kind.PART, "the swarm", names, reason)
         if names := self._leavers("consul"):
-            yield Effect("delete", "Consul's", "data", names, "all keys, services and tokens")
+            yield Effect(
+                Verb.DELETE, Kind.PART, "Consul's data", names, "all keys, services and tokens"
+            )
         if names := ", ".join(node.name for node in nodes if self._keeps_consul(node)):
-            yield Effect("keep", "Consul's", "data", names, reason)
+            yield Effect(Verb.KEEP, Kind.PART, "Consul's data", names, reason)
         for node in nodes:
             lost = [] if self._stays_in_swarm(node) else of_ended_tasks(self.survey, node.name)
             yield from lost
             for volume in volumes_on(self.survey, node.name):
                 if volume.is_used and volume.name not in [effect.name for effect in lost]:
-                    yield volume_effect("keep", volume)
+                    yield volume_effect(Verb.KEEP, volume)
         for name in self.servers:
             if name in self.survey.silent:
-                yield Effect("keep", "all", "data", name, "the server does not answer")
+                yield Effect(Verb.KEEP, Kind.ALL, "data", name, "the server does not answer")
 
     def carry_out(self, cluster: Cluster, sessions: Sessions, progress: Progress) -> set[str]:
         """Let the servers leave, restore their Docker configuration, and remove their marks.

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from posixpath import normpath
 
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import Quorum, require_without
 from provision.cluster.nodes import steps
@@ -114,8 +114,8 @@ def plan_membership(snapshot: Snapshot, request: Request) -> Plan:
     for name in leaving[1:]:  # Tasks must not move to a node that leaves next.
         entries = snapshot.entries(name)
         plan += [steps.Pause(name, e.id) for e in entries if e.availability == "active"]
-    copied = {normpath(e.name) for e in request.moves if e.kind in ("volume", "folder")}
-    moved = {(e.kind, e.name) for e in request.moves if e.kind == "service"}
+    copied = {normpath(e.name) for e in request.moves if e.kind in (Kind.VOLUME, Kind.FOLDER)}
+    moved = {(e.kind, e.name) for e in request.moves if e.kind == Kind.SERVICE}
     for name in leaving:
         servers = [name] if declaration.node(name).is_server else []
         disposal = Disposal([name], servers, request.force, copied, moved)
@@ -124,7 +124,7 @@ def plan_membership(snapshot: Snapshot, request: Request) -> Plan:
         plan += [*drains, replace(leave, notes=without(name, "remove"))]
         plan += [Release(servers, opens_ports=True)] if servers else []
         losses = disposal.effects(snapshot.survey) + [e for e in snapshot.saved if e.node == name]
-        losses += [Effect("delete", "node", name)]
+        losses += [Effect(Verb.DELETE, Kind.NODE, name)]
         plan += [Destroy([name], servers, expected=losses, disposal=None if servers else disposal)]
         if len(declaration.nodes) == 1:
             raise UsageError(f"{name} is the last node", hint="run `provision down` to remove it")
@@ -158,23 +158,25 @@ def plan_replacement(
     stopped = {("service", service) for service in users | {s.name for s in survey.services}}
     stopped |= {("container", container.name) for container in containers}
     disposal = Disposal([name], (), force, carried, stopped)
-    expected = [effects.volume_effect("keep", volume, remark) for volume in volumes]
+    expected = [effects.volume_effect(Verb.KEEP, volume, remark) for volume in volumes]
     others = sorted(set(carried) - {normpath(volume.name) for volume in volumes})
-    expected += [Effect("keep", "folder", path, name, remark) for path in others if path[0] == "/"]
+    expected += [
+        Effect(Verb.KEEP, Kind.FOLDER, path, name, remark) for path in others if path[0] == "/"
+    ]
     is_down = name not in survey.nodes or survey.nodes[name].engine != "running"
     expected += [
         replace(e, details=f"{e.details}; it is copied only if the node and its Docker run")
-        if is_down and e.loses_data and e.kind in ("volume", "folder")
+        if is_down and e.loses_data and e.kind in (Kind.VOLUME, Kind.FOLDER)
         else e
         for e in disposal.effects(survey)
     ]
     evictions = [
-        replace(effect, verb="restart", details="it is down until the new machine has joined")
-        if effect.name in users or effect.verb == "stop"
+        replace(effect, verb=Verb.RESTART, details="it is down until the new machine has joined")
+        if effect.name in users or effect.verb == Verb.STOP
         else effect
         for effect in _evictions(snapshot, name, [name])
     ]
-    waiting = {effect.name for effect in evictions if effect.verb == "restart"}
+    waiting = {effect.name for effect in evictions if effect.verb == Verb.RESTART}
     starting = {fate.task.service for fate in fates(survey, name) if not fate.task.is_running}
     drains, leave = _departure(snapshot, name, disposal, evictions, wait)
     return [
@@ -183,7 +185,9 @@ def plan_replacement(
         saving,
         replace(leave, notes=costs),
         Destroy(
-            [name], expected=[*expected, Effect("replace", "machine", name)], disposal=disposal
+            [name],
+            expected=[*expected, Effect(Verb.REPLACE, Kind.MACHINE, name)],
+            disposal=disposal,
         ),
         Forget([name], snapshot.declaration, is_replaced=True),
     ]
@@ -203,7 +207,7 @@ def plan_machine_removal(snapshot: Snapshot, names: Sequence[str], *, force: boo
     undeclared = [n for n in names if n in servers or not declaration.node(n).is_numbered]
     disposal = Disposal([name for name in names if name not in servers], force=force)
     expected = effects.of_removal(snapshot.survey, disposal.nodes, force=force)
-    expected += [*snapshot.saved, *(Effect("delete", "machine", name) for name in names)]
+    expected += [*snapshot.saved, *(Effect(Verb.DELETE, Kind.MACHINE, name) for name in names)]
     plan: Plan = [Release(servers, opens_ports=False)] if servers else []
     plan += [Destroy(names, servers, force, expected=expected, disposal=disposal)]
     if len(undeclared) == len(declaration.nodes):
@@ -231,13 +235,13 @@ def plan_stop(snapshot: Snapshot, names: Sequence[str], *, kill: bool = False) -
         tasks = [f.task for f in own if f.task.is_running and "Job" not in f.task.mode]
         finishing |= {task.service for task in tasks if task.restart != "any"}
         # Without a manager, only the containers tell which services there are.
-        verbs = {effect.name: "stop" for effect in of_tasks(survey, node.name)}
+        verbs = {effect.name: Verb.STOP for effect in of_tasks(survey, node.name)}
         for effect in _evictions(snapshot, node.name, names):
             can_move = quorum.tolerated >= 0 and effect.name not in data
-            verbs[effect.name] = effect.verb if can_move else "stop"
+            verbs[effect.name] = effect.verb if can_move else Verb.STOP
         for service, verb in verbs.items():
             details = f"it waits for {', '.join(data[service])}" if service in data else ""
-            expected += [Effect(verb, "service", service, node.name, details)]
+            expected += [Effect(verb, Kind.SERVICE, service, node.name, details)]
     notes = [
         f"warning: service {service} may not start again, because its restart condition is not "
         f"'any'; `provision docker service update --force {service}` starts it"
@@ -248,7 +252,10 @@ def plan_stop(snapshot: Snapshot, names: Sequence[str], *, kill: bool = False) -
             "warning: no manager answers, so these services may start on other nodes than their "
             f"data: {', '.join(sorted(at_risk))}"
         )
-    expected += [*of_power_off(survey, names), *(Effect("stop", "machine", name) for name in names)]
+    expected += [
+        *of_power_off(survey, names),
+        *(Effect(Verb.STOP, Kind.MACHINE, name) for name in names),
+    ]
     stop = Stop(names, [node.name for node in nodes], kill, expected=expected, notes=notes)
     return [*_pins(survey, movable), stop]
 
@@ -294,12 +301,12 @@ def _evictions(
     snapshot: Snapshot, name: str, leaving: Collection[str], moves: Sequence[Effect] = ()
 ) -> list[Effect]:
     """Return the services that leave a node. One whose task finds no room elsewhere stops."""
-    moved = {effect.name for effect in moves if effect.kind == "service"}
+    moved = {effect.name for effect in moves if effect.kind == Kind.SERVICE}
     own = fates(snapshot.survey, name)
     stuck = {f.task.service: f.reason for f in own if f.verb == "stop" or not f.has_room}
     return [
-        replace(effect, verb="stop", details=stuck[effect.name])
-        if effect.name in stuck and not (effect.verb == "stop" and effect.details)
+        replace(effect, verb=Verb.STOP, details=stuck[effect.name])
+        if effect.name in stuck and not (effect.verb == Verb.STOP and effect.details)
         else effect
         for effect in effects.of_eviction(snapshot.survey, name, leaving)
         if effect.name not in moved

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from provision.cluster.model.changes import Verb
 from provision.cluster.nodes.upgrade_steps import InstallUpdates, Reboot, RunOwnPlaybook
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.operation import Operation
@@ -65,6 +66,6 @@ def plan(
         both = [work, Reboot(name, system.reboot)]
         steps.append(Maintain(name, both, retry="the same command", repeats=bool(playbook)))
     effects = of_restart(snapshot.survey, [step.node for step in steps])
-    stopped = {f"service {effect.name}" for effect in effects if effect.verb == "stop"}
+    stopped = {f"service {effect.name}" for effect in effects if effect.verb == Verb.STOP}
     waits = [AwaitHealthy(), AwaitHealthy(checks=[replicas], ignored={*failing, *stopped})]
     return rolling.plan(snapshot, steps, waits)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from provision.access import units
 from provision.access.view import NoAnswer
 from provision.agent.cluster import reboots, upgrades
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action
 from provision.cluster.swarm.upgrade import PackageChange, call_apt
@@ -76,7 +76,9 @@ class Reboot(Action[Operation]):
         return "reboot" if self.reason else "reboot if necessary"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("restart", "machine", self.node, details=self.reason or "if necessary")]
+        return [
+            Effect(Verb.RESTART, Kind.MACHINE, self.node, details=self.reason or "if necessary")
+        ]
 
     def run(self, operation: Operation, /) -> None:
         if reason := reboot_reason(operation, self.node):

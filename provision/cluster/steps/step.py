@@ -9,7 +9,7 @@ from enum import Enum, auto
 from functools import partial
 from typing import Any, ClassVar, Generic, TypeVar
 
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Verb
 from provision.cluster.steps.consent import Consent
 from provision.errors import UsageError
 from provision.terminal import clean
@@ -182,7 +182,7 @@ class Approval:
         """Show the new ones among some effects. Raises UsageError unless they are allowed."""
         known, consent = self._effects, self._consent
         known |= {replace(effect, loses_data=False) for effect in known}
-        new = [e for e in effects if e.verb != "keep" and replace(e, details="") not in known]
+        new = [e for e in effects if e.verb != Verb.KEEP and replace(e, details="") not in known]
         is_loss = not consent.delete_volumes and any(effect.loses_data for effect in new)
         if (consent.prompt or not step.terminal_only) and (
             is_loss or (new and self.has_asked) or (step.question and not self._covers_questions)

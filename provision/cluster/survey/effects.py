@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from posixpath import normpath
 
 from provision.agent.cluster.survey.stored import ANONYMOUS, METRICS, may_hold_data
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.interruption import of_containers, running_on
 from provision.cluster.survey.model import Service, Survey, Volume
@@ -39,7 +39,7 @@ class Disposal:
             volumes = [v for v in volumes_on(survey, name) if not self._has_copy(v)]
             if name in self.kept:
                 effects += of_ended_tasks(survey, name) + [
-                    volume_effect("keep", volume, "the service cannot reach it from other nodes")
+                    volume_effect(Verb.KEEP, volume, "the service cannot reach it from other nodes")
                     for volume in volumes
                     if volume.services and not is_anonymous(volume)
                 ]
@@ -88,7 +88,7 @@ def of_ended_tasks(
         for volume in task.volumes
     }
     return [
-        volume_effect("delete", volume, "the next task gets a new one")
+        volume_effect(Verb.DELETE, volume, "the next task gets a new one")
         for volume in volumes_on(survey, name)
         if volume.name in mounted and is_anonymous(volume) and not volume.is_empty
     ]
@@ -97,7 +97,7 @@ def of_ended_tasks(
 def of_power_off(survey: Survey, names: Collection[str]) -> Iterator[Effect]:
     """Yield the plain containers that stop, and what Docker does not keep until the next start."""
     for name in names:
-        yield from of_containers(survey, name, "stop")
+        yield from of_containers(survey, name, Verb.STOP)
         yield from of_temporary_containers(survey, name) + of_ended_tasks(survey, name)
 
 
@@ -106,7 +106,7 @@ def of_temporary_containers(survey: Survey, name: str) -> list[Effect]:
     node = survey.nodes.get(name)
     temporary = {c.name for c in node.containers if c.is_temporary} if node else set()
     return [
-        volume_effect("delete", volume, "Docker deletes it when the container stops")
+        volume_effect(Verb.DELETE, volume, "Docker deletes it when the container stops")
         for volume in volumes_on(survey, name)
         if is_anonymous(volume) and not volume.is_empty
         if volume.containers and temporary.issuperset(volume.containers)
@@ -137,18 +137,18 @@ def volumes_on(survey: Survey, name: str) -> list[Volume]:
     ]
 
 
-def volume_effect(verb: str, volume: Volume, remark: str = "") -> Effect:
+def volume_effect(verb: Verb, volume: Volume, remark: str = "") -> Effect:
     """Return an effect that names a volume and its users."""
     users = [f"service {name}" for name in volume.services]
     users += [f"container {name}" for name in volume.containers]
     details = f"used by {', '.join(users)}" if users else "unused"
     return Effect(
         verb,
-        "folder" if volume.driver == "bind" else "volume",
+        Kind.FOLDER if volume.driver == "bind" else Kind.VOLUME,
         volume.name,
         volume.node,
         f"{details}; {remark}" if remark else details,
-        loses_data=verb == "delete" and volume.is_used,
+        loses_data=verb == Verb.DELETE and volume.is_used,
     )
 
 
@@ -189,11 +189,11 @@ def _departure(survey: Survey, service: Service, name: str, leaving: Collection[
     if service.has_home:
         place = f" in {', '.join(data)}" if data else ""
         details = f"it waits for its data{place}; `provision node drain --move-data` moves both"
-        return Effect("stop", "service", service.name, name, details)
+        return Effect(Verb.STOP, Kind.SERVICE, service.name, name, details)
     if not _can_move(survey, service, leaving):
-        return Effect("stop", "service", service.name, name)
+        return Effect(Verb.STOP, Kind.SERVICE, service.name, name)
     details = f"without the data in {', '.join(data)}" if data else ""
-    return Effect("move", "service", service.name, name, details)
+    return Effect(Verb.MOVE, Kind.SERVICE, service.name, name, details)
 
 
 def _can_move(survey: Survey, service: Service, leaving: Collection[str]) -> bool:
@@ -207,19 +207,21 @@ def _destruction(
     node = survey.contents(name)
     for container in node.containers if node else ():
         if not container.service:
-            yield Effect("delete", "container", container.name, name)
+            yield Effect(Verb.DELETE, Kind.CONTAINER, container.name, name)
     if node is not None and node.has_metrics:
-        yield Effect("delete", "folder", METRICS, name, "the metrics that Prometheus has stored")
+        yield Effect(
+            Verb.DELETE, Kind.FOLDER, METRICS, name, "the metrics that Prometheus has stored"
+        )
     # Without a manager, a volume that looks unused may belong to a service.
     is_uncertain = node is not None and node.is_in_swarm and survey.manager is None
     for volume in volumes:
         if is_uncertain and not volume.is_used:
             details = "no manager can tell whether a service uses it"
-            yield Effect("delete", "volume", volume.name, name, details, loses_data=not force)
+            yield Effect(Verb.DELETE, Kind.VOLUME, volume.name, name, details, loses_data=not force)
         else:
-            yield volume_effect("delete", volume)
+            yield volume_effect(Verb.DELETE, volume)
     if reason := survey.why_unknown(name):
         details = f"they cannot be listed until it runs and answers: {reason}"
         # --force gives up a machine that is lost, but not a disk that is still there.
         is_given_up = force and name not in survey.disks
-        yield Effect("delete", "all", "volumes", name, details, loses_data=not is_given_up)
+        yield Effect(Verb.DELETE, Kind.ALL, "volumes", name, details, loses_data=not is_given_up)

@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.interruption import of_containers
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey
@@ -34,7 +34,7 @@ class Fate:
     """
 
     task: Task
-    verb: str
+    verb: Verb
     reason: str = ""
     data: tuple[str, ...] = ()
     has_room: bool = True
@@ -61,18 +61,18 @@ def fates(survey: Survey, name: str, identity: str = "") -> list[Fate]:
         allowed = [row for row in others if all(meets(row, text) for text in task.constraints)]
         destination, obstacle = _place(task, allowed, placed)
         if task.restart == "none":
-            result.append(Fate(task, "stop", "its restart condition is 'none'", data))
+            result.append(Fate(task, Verb.STOP, "its restart condition is 'none'", data))
         elif task.is_global:
-            result.append(Fate(task, "restart", "it is a global service", data))
+            result.append(Fate(task, Verb.RESTART, "it is a global service", data))
         elif data or task.has_home:
             allowed = [] if task.has_home else allowed
             reason, rivals = f"stays with {', '.join(data)}", frozenset(n["ID"] for n in allowed)
-            result.append(Fate(task, "restart", reason, data, bool(destination), rivals))
+            result.append(Fate(task, Verb.RESTART, reason, data, bool(destination), rivals))
         elif not destination:
-            result.append(Fate(task, "restart", obstacle, has_room=False))
+            result.append(Fate(task, Verb.RESTART, obstacle, has_room=False))
         else:
             placed.append(replace(task, node=destination))
-            result.append(Fate(task, "move"))
+            result.append(Fate(task, Verb.MOVE))
     if any(fate.rivals for fate in result):
         return [_without_drain(fate) for fate in result]
     return result
@@ -149,8 +149,8 @@ def of_restart(survey: Survey, nodes: Collection[str]) -> list[Effect]:
     effects = []
     for name in filter(survey.nodes.__contains__, nodes):
         for fate in fates(survey, name):
-            effects.append(Effect(fate.verb, "service", fate.task.service, name, fate.reason))
-        effects += of_containers(survey, name, "restart")
+            effects.append(Effect(fate.verb, Kind.SERVICE, fate.task.service, name, fate.reason))
+        effects += of_containers(survey, name, Verb.RESTART)
     return list(dict.fromkeys(effects))
 
 
@@ -170,9 +170,9 @@ def _without_drain(fate: Fate) -> Fate:
     """
     task = fate.task
     is_replaced = task.restart == "any" and not task.max_attempts and task.mode == "Replicated"
-    if fate.verb != "move" or is_replaced:
+    if fate.verb != Verb.MOVE or is_replaced:
         return fate
-    return replace(fate, verb="restart", reason="Swarm might not replace it if it stopped first")
+    return replace(fate, verb=Verb.RESTART, reason="Swarm might not replace it if it stopped first")
 
 
 def _place(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.restart_steps import effects_of
 
@@ -16,5 +16,8 @@ def restarts(survey: Survey, *, everywhere: bool) -> list[Effect]:
         effect
         for name, node in survey.nodes.items()
         if node.engine == "running" and (everywhere or node.docker.get("files"))
-        for effect in (Effect("restart", "Docker", "Engine", name), *effects_of(survey, name))
+        for effect in (
+            Effect(Verb.RESTART, Kind.PART, "Docker Engine", name),
+            *effects_of(survey, name),
+        )
     ]

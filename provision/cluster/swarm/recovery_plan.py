@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action
@@ -59,13 +59,13 @@ def recovery(remains: recover.Remains, name: str = "") -> list[Action[Operation]
         )
     node, own, survey, tasks = kept.node, copies.pop(kept), remains.survey, remains.tasks
     summary = list(losses(kept, list(copies), lost))
-    effects = [Effect("replace", "the swarm's", "managers")]
+    effects = [Effect(Verb.REPLACE, Kind.PART, "the swarm's managers")]
     steps: list[Action[Operation]] = []
     if remains.begun:
         summary.append(f"the previous state is saved in {remains.backup}")
     else:
         tasks = [container.task for container in running_on(survey, name) if container.task]
-        effects += of_tasks(survey, name, "restart")
+        effects += of_tasks(survey, name, Verb.RESTART)
         steps.append(BeginRecovery(node, remains.backup, remains.moment, tasks))
     ids, leaving = (own.swarm, own.node), [copy.node for copy in copies]
     return [
@@ -195,9 +195,9 @@ def restore(
     is_copied = is_begun and own is not None and (own.swarm, own.node) == ids
     members = [other for other in nodes if other.state != "inactive"]
     _refuse_members(members, about.swarm, name, is_copied=is_copied)
-    effects = [Effect("replace", "the swarm's", "state")]
+    effects = [Effect(Verb.REPLACE, Kind.PART, "the swarm's state")]
     for member in members:
-        effects += of_tasks(survey, member.node.name, "stop", "unless the backup has its task")
+        effects += of_tasks(survey, member.node.name, Verb.STOP, "unless the backup has its task")
     # The time of the backup is rounded down.
     moment = datetime.fromisoformat(about.taken).astimezone() + timedelta(seconds=1)
     present = {about.node, *(member.identity.node for member in members if member.identity)}

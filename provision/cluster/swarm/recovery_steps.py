@@ -15,7 +15,7 @@ from provision.agent.cluster import swarm_lock
 from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.service_state import by_replica, is_job
 from provision.cluster import journal
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import hold, rejoin
 from provision.cluster.placement.restored import pin_to_data
 from provision.cluster.placement.updates import replace_tasks
@@ -127,7 +127,7 @@ class DiscardState(Action[Operation]):
         return f"let {self.node.name} leave the old swarm"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("delete", "the swarm's", "state", self.node.name), *self.expected]
+        return [Effect(Verb.DELETE, Kind.PART, "the swarm's state", self.node.name), *self.expected]
 
     def refuse_other_swarm(self, identity: Identity) -> None:
         if identity.swarm != self.swarm:
@@ -157,7 +157,7 @@ class RemoveManagers(Action[Operation]):
         return "remove the other managers from the swarm"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("delete", "the swarm's", "entries of its other managers")]
+        return [Effect(Verb.DELETE, Kind.PART, "the swarm's entries of its other managers")]
 
     def run(self, operation: Operation, /) -> None:
         def is_discarded(entry: Member) -> bool:

@@ -14,7 +14,7 @@ from provision.access.view import Node
 from provision.agent.cluster import raft_member
 from provision.agent.docker.engine_api import segment
 from provision.cluster import journal
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import hold, pins, rejoin
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action
@@ -79,7 +79,7 @@ class UpdateMembers(Action[Operation]):
         return f"remove absent nodes from the swarm, and give it the address of {self.manager.name}"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("delete", "the swarm's", "entries of absent nodes")]
+        return [Effect(Verb.DELETE, Kind.PART, "the swarm's entries of absent nodes")]
 
     def run(self, operation: Operation, /) -> None:
         remove_members(operation, self.manager, lambda entry: entry.id not in self.present)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action
@@ -77,7 +77,7 @@ def _outages(
         members = {m: m != name and returned.get(m, is_up) for m, is_up in quorum.members.items()}
         if quorum.total == 1:
             details = "it is the only one; containers on other nodes keep running"
-            yield Effect("stop", "the quorum of", quorum.name, name, details)
+            yield Effect(Verb.STOP, Kind.PART, f"the quorum of {quorum.name}", name, details)
         elif Quorum(quorum.name, members).tolerated < 0:
             raise MachineError(
                 "the cluster would lose its quorum while the node restarts: only "

@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection
 
 from provision.access.homes import data_of, replicas
+from provision.cluster.model.changes import Verb
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
@@ -40,10 +41,10 @@ def _move(
             hint="run `provision status` to see the ways out",
         )
     sources = {s: snapshot.labels(origin, s) for s in group.sources if s in snapshot.copies[origin]}
-    changes = [data_effect("move", source, origin, f"to {node}") for source in sources]
+    changes = [data_effect(Verb.MOVE, source, origin, f"to {node}") for source in sources]
     transfer = Transfer(origin, node, sources, expected=changes)
     steps = [transfer, switch(snapshot, node, list(sources))]
-    return group.restart_on(node, steps, verb="move", wait=wait, ending=ending)
+    return group.restart_on(node, steps, verb=Verb.MOVE, wait=wait, ending=ending)
 
 
 def plan_evacuation(snapshot: Snapshot, node: str, wait: float, *, destroyed: bool = False) -> Plan:

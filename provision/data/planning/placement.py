@@ -9,7 +9,7 @@ from provision.access import homes
 from provision.access.homes import Home
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.agent.docker.service_state import is_job
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import rules
 from provision.cluster.placement.rules import candidates
 from provision.cluster.steps.operation import Operation
@@ -43,15 +43,15 @@ class Plan:
     terminal_only: bool = False
 
 
-def data_effect(verb: str, source: str, node: str, details: str) -> Effect:
-    return Effect(verb, kind_of(source), source, node, details)
+def data_effect(verb: Verb, source: str, node: str, details: str) -> Effect:
+    return Effect(verb, Kind(kind_of(source)), source, node, details)
 
 
 def kept(snapshot: Snapshot, node: str, sources: Collection[str], fate: str) -> list[Effect]:
     """Return the present files that the services will no longer see."""
     copies = {source: snapshot.copy(node, source) for source in sources}
     return [
-        data_effect("keep", source, node, f"{copy}; {fate}" if copy.modified else fate)
+        data_effect(Verb.KEEP, source, node, f"{copy}; {fate}" if copy.modified else fate)
         for source, copy in copies.items()
         if not copy.is_empty
     ]
@@ -183,7 +183,7 @@ class Group:
         node: str,
         steps: Sequence[Action[Operation]],
         *,
-        verb: str = "restart",
+        verb: Verb = Verb.RESTART,
         wait: float = DRAIN_TIMEOUT,
         ending: Collection[str] = (),
     ) -> list[Action[Operation]]:
@@ -203,7 +203,7 @@ class Group:
             changes = kept(snapshot, origin, sources, "no longer used")
         elif origin in snapshot.silent:
             fate = "that node does not answer; its files may be newer, and are no longer used"
-            changes = [data_effect("keep", source, origin, fate) for source in sources]
+            changes = [data_effect(Verb.KEEP, source, origin, fate) for source in sources]
         entry = dict(snapshot.layout.entries).get(origin)
         if entry and entry["Spec"]["Availability"] == "drain":
             ending = {*ending, "service"}
@@ -216,7 +216,7 @@ class Group:
                 stranded[name] = kind
             elif "container" not in ending:
                 details = "it cannot follow the data, and finds an outdated copy if it returns"
-                changes.append(Effect("stop", kind, name, origin, details))
+                changes.append(Effect(Verb.STOP, Kind(kind), name, origin, details))
         new = [replace(home, node=node) for home in self.members]
         labels = {source: snapshot.labels(origin, source) for source in sources}
         bound = [
@@ -274,7 +274,7 @@ def around(
     steps: Sequence[Action[Operation]],
     *,
     following: Sequence[str] = (),
-    verb: str = "restart",
+    verb: Verb = Verb.RESTART,
     wait: float = DRAIN_TIMEOUT,
 ) -> list[Action[Operation]]:
     """Stop the writers before these steps, and let every user see the new files after them.
@@ -299,14 +299,18 @@ def around(
     details = f"it then runs on {new[0].node}" if new and new[0].node != members[0].node else ""
     details = "it is down during the copy" if verb == "move" else details
     changes = [
-        Effect("restart", "service", name, "", "Swarm runs this job again beside its data")
+        Effect(Verb.RESTART, Kind.SERVICE, name, "", "Swarm runs this job again beside its data")
         if is_job(specs[name])
-        else Effect(verb, "service", name, members[0].node, details)
+        else Effect(verb, Kind.SERVICE, name, members[0].node, details)
         for name in sorted(own)
         if outdated or not is_job(specs[name])
     ]
-    changes += [Effect("restart", "service", name, "", "it mounts the data") for name in others]
-    changes += [Effect("restart", "container", c.name, c.node) for c in users if not c.service]
+    changes += [
+        Effect(Verb.RESTART, Kind.SERVICE, name, "", "it mounts the data") for name in others
+    ]
+    changes += [
+        Effect(Verb.RESTART, Kind.CONTAINER, c.name, c.node) for c in users if not c.service
+    ]
     tie = Tie(
         [h for h in members if h.service in specs and not homes.has_home(specs[h.service])],
         {

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.step import Action
 from provision.data import contents, observe
 from provision.data.contents import Backup, Entry
@@ -34,7 +34,7 @@ class Expire(Action[BackupRun]):
         return f"delete old backups: {rules}"
 
     def effects(self) -> list[Effect]:
-        return [Effect("delete", "backups", "that no --keep option keeps")]
+        return [Effect(Verb.DELETE, Kind.PART, "backups that no --keep option keeps")]
 
     def run(self, backup: BackupRun) -> None:
         if backup.failures:  # An old backup may be the last one with the missing data.

@@ -15,7 +15,7 @@ from provision.access.swarm import answering_manager
 from provision.agent.cluster import data
 from provision.agent.docker.engine_api import Engine
 from provision.cluster import journal
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes.data import archives
 from provision.cluster.placement import pins, rejoin, remounts
 from provision.cluster.placement.homes import marked, record
@@ -108,7 +108,7 @@ class Tie(Action[Operation]):
 
     def effects(self) -> Sequence[Effect]:
         return [
-            Effect("keep", "volume", step.name, step.node, _why_kept(step))
+            Effect(Verb.KEEP, Kind.VOLUME, step.name, step.node, _why_kept(step))
             for steps in self.volumes.values()
             for step in steps
         ]
@@ -155,7 +155,7 @@ class Stop(Action[Operation]):
     sources: Mapping[str, Sequence[str]]
 
     def describe(self) -> str:
-        names = dict.fromkeys(effect.name for effect in self.expected if effect.verb != "keep")
+        names = dict.fromkeys(effect.name for effect in self.expected if effect.verb != Verb.KEEP)
         return f"stop {', '.join(names)}" if names else "check that nothing writes to the data"
 
     def run(self, operation: Operation) -> None:

@@ -15,7 +15,7 @@ from provision.access.view import ClusterView, Node
 from provision.agent.cluster.data import REMOVED, rename_volume
 from provision.agent.cluster.data_staging import create_folder
 from provision.agent.cluster.survey.stored import SERVICE_LABEL
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes.data import archives
 from provision.cluster.placement.homes import marked, record
 from provision.cluster.placement.updates import set_labels
@@ -45,7 +45,7 @@ class CreateFolder(Step):
         return f"Created {self.path} on {self.node}" + (self.origin and f" from {self.origin}")
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("create", "folder", self.path, self.node)]
+        return [Effect(Verb.CREATE, Kind.FOLDER, self.path, self.node)]
 
     def run(self, nodes: Nodes) -> None:
         if self.origin:
@@ -93,7 +93,7 @@ class KeepVolume(Step):
         return f"Kept the files in {self.target} as volume {self.name} on {self.node}"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("move", "volume", self.name, self.node)]
+        return [Effect(Verb.MOVE, Kind.VOLUME, self.name, self.node)]
 
     def run(self, nodes: Nodes) -> None:
         self.rename(nodes.view, nodes.cluster.node(self.node))
@@ -132,7 +132,7 @@ class SetHome(Step):
         )
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("keep", "service", self.home.service, self.home.node)]
+        return [Effect(Verb.KEEP, Kind.SERVICE, self.home.service, self.home.node)]
 
     def run(self, nodes: Nodes) -> None:
         home = self.home

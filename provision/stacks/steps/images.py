@@ -11,7 +11,7 @@ from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.names import add_name, push_mark
 from provision.cluster.images.source import ImageSource
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.errors import TaskFailed
 from provision.stacks.image_lookup import find_or_pull
 from provision.stacks.nodes import Nodes
@@ -109,7 +109,7 @@ class RemoveImage(Step):
         return f"Removed {self.tag} from {self.node}"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("delete", "image", self.tag, self.node)]
+        return [Effect(Verb.DELETE, Kind.IMAGE, self.tag, self.node)]
 
     def run(self, nodes: Nodes) -> None:
         for path in (*(f"/containers/{c}" for c in self.containers), f"/images/{self.tag}"):

@@ -9,7 +9,7 @@ from provision.agent.docker.engine_api import EngineError, segment
 from provision.agent.docker.stack_parts import Parts, remove_when_free
 from provision.agent.docker.stack_specs import spec_for_update
 from provision.agent.docker.swarm import update_object
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.errors import TaskFailed
 from provision.stacks.nodes import Nodes
 from provision.stacks.specs import Row, Spec, image_of, references
@@ -36,7 +36,7 @@ class Create(Step):
         return f"Created {self.kind[:-1]} {self.name}"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("create", self.kind[:-1], self.name)]
+        return [Effect(Verb.CREATE, Kind(self.kind[:-1]), self.name)]
 
     def run(self, nodes: Nodes) -> None:
         parts = _parts(nodes)
@@ -63,7 +63,9 @@ class PutService(Step):
         return f"{self.verb} service {self.spec['Name']} {self.reason}".strip()
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("update" if self.identity else "create", "service", self.spec["Name"])]
+        return [
+            Effect(Verb.UPDATE if self.identity else Verb.CREATE, Kind.SERVICE, self.spec["Name"])
+        ]
 
     def run(self, nodes: Nodes) -> None:
         parts, name = _parts(nodes), self.spec["Name"]
@@ -118,7 +120,7 @@ class Remove(Step):
         return f"Removed {self.kind[:-1]} {self.name}"
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("delete", self.kind[:-1], self.name)]
+        return [Effect(Verb.DELETE, Kind(self.kind[:-1]), self.name)]
 
     def run(self, nodes: Nodes) -> None:
         remove_when_free(nodes.manager, self.kind, self.identity, REMOVAL_TIMEOUT)
@@ -143,7 +145,7 @@ class RemoveUnused(Step):
         return "\n".join(f"Removed {kind[:-1]} {name}" for kind, name in self.unused)
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("expire", kind[:-1], name) for kind, name in self.unused]
+        return [Effect(Verb.EXPIRE, Kind(kind[:-1]), name) for kind, name in self.unused]
 
     def run(self, nodes: Nodes) -> None:
         _parts(nodes).remove_old(self.declared)

@@ -18,7 +18,7 @@ from provision.cluster.commands.drills.choice import Situation
 from provision.cluster.commands.drills.drill import Drill, DrillRun, Moment, Report, leftovers
 from provision.cluster.commands.drills.leaders import observe
 from provision.cluster.executor.execution import Execution, execute
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.node_variables import setting
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import (
@@ -129,15 +129,17 @@ class RunDrill(Action[Operation]):
         when = "" if self.target else "when the drill chooses this node"
         for name in [self.target.name] if self.target else self.drill.among(self.now):
             if "machine" in stops:
-                effects.append(Effect("restart", "machine", name, details=when))
+                effects.append(Effect(Verb.RESTART, Kind.MACHINE, name, details=when))
             if "consul" in stops and self.now.servers:
-                effects.append(Effect("restart", "Consul's", "agent", name, when))
+                effects.append(Effect(Verb.RESTART, Kind.PART, "Consul's agent", name, when))
             if "docker" in stops:
-                effects.append(Effect("restart", "Docker", "Engine", name, when))
+                effects.append(Effect(Verb.RESTART, Kind.PART, "Docker Engine", name, when))
                 effects += of_engine(self.survey, name, when)
             if "network" in stops:
-                effects.append(Effect("stop", "traffic", "with the other nodes", name, when))
-                effects += of_tasks(self.survey, name, "stop", when)
+                effects.append(
+                    Effect(Verb.STOP, Kind.PART, "traffic with the other nodes", name, when)
+                )
+                effects += of_tasks(self.survey, name, Verb.STOP, when)
         return effects
 
     def run(self, operation: Operation, /) -> None:

@@ -19,7 +19,7 @@ from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.credentials.grants import Grant, Grants
 from provision.cluster.executor.execution import Execution, execute
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import (
     ConsulOperation,
     Operation,
@@ -235,7 +235,11 @@ class _EndRevocation(Action[Operation]):
         return f"{text}; then replace Consul's secrets" if self.rotate else text
 
     def effects(self) -> Sequence[Effect]:
-        return [Effect("restart", "Consul", "agents", "one node at a time")] if self.rotate else []
+        return (
+            [Effect(Verb.RESTART, Kind.PART, "Consul agents", "one node at a time")]
+            if self.rotate
+            else []
+        )
 
     def run(self, operation: Operation, /) -> AccessChange:
         cluster, progress = operation.cluster, operation.progress

@@ -23,7 +23,7 @@ from provision.cluster.connections import login_choice
 from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.executor.execution import Execution, execute
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.declaration import (
     FIRST_NAMED_INDEX,
     Declaration,
@@ -93,7 +93,9 @@ def reclaim(
         names = cluster.declaration.names
         restarts = expected_restarts.restarts(survey, everywhere=True)
         unknown = [name for name in names if name not in survey.nodes]
-        restarts += [Effect("restart", "all", "services and containers", node) for node in unknown]
+        restarts += [
+            Effect(Verb.RESTART, Kind.ALL, "services and containers", node) for node in unknown
+        ]
         question = (
             "Settings that are not in provision.yaml return to their defaults. Manage cluster "
             f"'{name}' from this workspace?"
@@ -132,10 +134,16 @@ class _TakeOwnership(Action[_Context]):
 
     def effects(self) -> Sequence[Effect]:
         return [
-            Effect("keep", "all", "services, volumes and Consul keys", self.names),
-            Effect("restart", "Consul", "and Docker", "one node at a time", "for new certificates"),
-            Effect("replace", "all", "certificates"),
-            Effect("stop", "the", "access of other workspaces, exports and grants"),
+            Effect(Verb.KEEP, Kind.ALL, "services, volumes and Consul keys", self.names),
+            Effect(
+                Verb.RESTART,
+                Kind.PART,
+                "Consul and Docker",
+                "one node at a time",
+                "for new certificates",
+            ),
+            Effect(Verb.REPLACE, Kind.ALL, "certificates"),
+            Effect(Verb.STOP, Kind.PART, "the access of other workspaces, exports and grants"),
         ]
 
     def run(self, context: _Context, /) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import inventory_plan
 from provision.cluster.commands.up.driver_choice import DriverChoice
-from provision.cluster.model.changes import Change, Effect
+from provision.cluster.model.changes import Change, Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.shape import Shape
 from provision.cluster.steps.operation import Operation
@@ -166,7 +166,9 @@ def with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:
             continue
         all_changes.append(change)
         if subject := {"demote": "role", inventory_plan.APPLY: "settings"}.get(change.verb):
-            all_effects.append(Effect("replace", "the", subject, change.node, change.details))
+            all_effects.append(
+                Effect(Verb.REPLACE, Kind.PART, f"the {subject}", change.node, change.details)
+            )
         if change.program in ("docker", "machine"):
             all_effects += restart.of_restart(survey, [change.node])
             all_effects += effects.of_temporary_containers(survey, change.node)

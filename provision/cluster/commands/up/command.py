@@ -21,7 +21,7 @@ from provision.cluster.commands.up.plan import plan_machines
 from provision.cluster.commands.up.steps import Setup, SetupStep
 from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.executor.execution import Execution, execute
-from provision.cluster.model.changes import Change, Effect
+from provision.cluster.model.changes import Change, Effect, Verb
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.model.shape import request_of
 from provision.cluster.project.project_file import ProjectFile
@@ -235,7 +235,7 @@ def _announce(plan: Plan, output: CommandOutput) -> None:
             text = f"note: adopting {change.node}: {change.details}"
             output.progress("", grouping.with_others(text, others))
     for effect in plan.effects:
-        output.progress("", f"{'warning' if effect.verb == 'stop' else 'note'}: {effect}")
+        output.progress("", f"{'warning' if effect.verb == Verb.STOP else 'note'}: {effect}")
 
 
 def _announce_addresses(plan: Plan, output: CommandOutput) -> None:

@@ -20,7 +20,7 @@ from provision.cluster.commands.up.driver_choice import select_driver
 from provision.cluster.commands.up.dry_run import with_dry_run
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.model.changes import Change, Effect
+from provision.cluster.model.changes import Change, Effect, Kind, Verb
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.model.shape import request_of
 from provision.cluster.nodes import port_restriction, resize
@@ -277,7 +277,9 @@ def _of_lost_machines(
                 cluster.declaration.node(name).driver or cluster.driver.name
             ) == "docker"
             details = "its other files, including Consul's data, were lost with its container"
-            yield Effect("keep", "all", "volumes and images", name, details if is_container else "")
+            yield Effect(
+                Verb.KEEP, Kind.ALL, "volumes and images", name, details if is_container else ""
+            )
             if not is_container:
                 continue
         for service in survey.services:
@@ -288,8 +290,8 @@ def _of_lost_machines(
             if data and name in service.ran_on:
                 details = f"the new machine lacks its data in {', '.join(data)}"
                 yield Effect(
-                    "stop" if service.has_home else "restart",
-                    "service",
+                    Verb.STOP if service.has_home else Verb.RESTART,
+                    Kind.SERVICE,
                     service.name,
                     name,
                     details,

@@ -11,6 +11,7 @@ from provision.cluster.commands.up.steps import (
     ResizeRunning,
     SetupStep,
 )
+from provision.cluster.model.changes import Verb
 from provision.cluster.nodes import resize
 
 
@@ -21,7 +22,7 @@ def plan_machines(
     new, reboots = [*plan.nodes("create"), *plan.nodes("adopt")], plan.reboots
     of_departures = [effect for action in proposal.departures for effect in action.effects()]
     remaining = [effect for effect in plan.effects if effect not in of_departures]
-    replaced = [effect for effect in remaining if effect.verb == "replace"]
+    replaced = [effect for effect in remaining if effect.verb == Verb.REPLACE]
     lost = [effect for effect in remaining if effect.node in plan.nodes("create")]
     rebooted = [effect for effect in remaining if effect.node in reboots]
 

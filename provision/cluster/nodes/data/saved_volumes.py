@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from provision import whole_file
-from provision.cluster.model.changes import Effect
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.errors import DataError
 from provision.machines.store import ClusterStore
 
@@ -140,8 +140,8 @@ def of_removal(store: ClusterStore, nodes: Collection[str] | None = None) -> lis
     """Return the saved volumes that are lost with some nodes, or with the whole cluster."""
     return [
         Effect(
-            "delete",
-            "folder" if name.startswith("/") else "volume",
+            Verb.DELETE,
+            Kind.FOLDER if name.startswith("/") else Kind.VOLUME,
             name,
             saved.node,
             f"`provision node replace {saved.node}` has saved it in {saved.folder}, and restores "
