@@ -139,7 +139,7 @@ def converge(operation: Operation, parts: list[str]) -> None:
         operation.play(part)
         AwaitHealthy("consul" if part == "consul" else "swarm").run(operation)
     if "swarm" in parts:
-        overlay_repair.mend_networks(operation)
+        overlay_repair.repair_networks(operation)
 
 
 def forget(cluster: Cluster, machine: str) -> None:

@@ -223,9 +223,9 @@ def _wait_until_healthy(
         wait(consul.checks(cluster.consul))
     if has_swarm:
         late_lock.take()  # Stopped managers could not store it, and services change from here on.
-        overlay_repair.mend_networks(operation)
+        overlay_repair.repair_networks(operation)
         rejoin.label_homes(operation)
-        overlay_repair.revive_services(operation)
+        overlay_repair.start_stopped_services(operation)
         pins.release(operation, timeout)
         wait([services.replicas])
         wait([services.restarts], min(timeout, _CRASH_TIMEOUT))

@@ -25,7 +25,7 @@ from provision.cluster.model.changes import Verb
 from provision.cluster.nodes.creation import check_prepare
 from provision.cluster.nodes.data import replacement, saved_volumes
 from provision.cluster.nodes.data.saved_volumes import SavedVolumes
-from provision.cluster.nodes.data.selection import Cargo, find_data, measure
+from provision.cluster.nodes.data.selection import Selection, find_data, measure
 from provision.cluster.nodes.observe import observe
 from provision.cluster.nodes.planning import CANCEL_HINT, plan_replacement
 from provision.cluster.placement import rejoin
@@ -111,20 +111,21 @@ def replace(
         # An earlier copy is kept unless it can be taken again.
         has_copy = bool(saved and saved.is_pending and (saved.has_new_machine or not is_running))
         # An old machine that cannot be asked may have newer data than its copy.
-        cargo, carried = Cargo(), set(saved.names if saved and saved.has_new_machine else ())
+        selection = Selection()
+        carried = set(saved.names if saved and saved.has_new_machine else ())
         if is_running and copy and not has_copy:
             earlier = saved.sources if saved else ()
             may_delete = consent is not None and consent.delete_volumes
-            cargo, survey = _find_cargo(operation, survey, old, earlier, may_delete=may_delete)
-            carried = set(cargo.sources)
+            selection, survey = _select_data(operation, survey, old, earlier, may_delete=may_delete)
+            carried = set(selection.sources)
         snapshot = dataclasses.replace(snapshot, survey=survey, declaration=declaration)
-        saving = SaveData(old.name, cargo)
+        saving = SaveData(old.name, selection)
         plan = plan_replacement(snapshot, old.name, carried, saving, force=force, wait=wait)
         losses = [e.subject for step in plan for e in step.effects() if e.verb == Verb.DELETE]
         if approve is not None and losses not in approved:
             approve(losses)
             approved.append(losses)
-        prepare = Prepare(old.name, cargo, parts, has_copy, record)
+        prepare = Prepare(old.name, selection, parts, has_copy, record)
         return [
             *execution.bind([prepare, *plan], f"Replace {old.name}, and destroy its machine?"),
             Rebuild(old.name, parts).bound((execution, output)),
@@ -145,7 +146,7 @@ class Prepare(Action[Operation]):
     """Do what can fail while the node is still in service. ``has_copy`` keeps an earlier copy."""
 
     node: str
-    cargo: Cargo
+    selection: Selection
     parts: list[str]
     has_copy: bool
     record: versions.Record
@@ -157,7 +158,7 @@ class Prepare(Action[Operation]):
         cluster, node = operation.cluster, operation.cluster.node(self.node)
         versions.write(cluster.store, self.record)
         saved = saved_volumes.read(cluster.store, node.name)
-        if not self.cargo:
+        if not self.selection:
             if saved and not self.has_copy:
                 saved.remove()
             return
@@ -166,9 +167,9 @@ class Prepare(Action[Operation]):
             operation.view.output(node, program, mark, action="write a file")
         folder = saved_volumes.folder_of(cluster.store, node.name)
         saved = SavedVolumes(folder, mark, self.parts, saved.stopped if saved else [])
-        saved.sources = dict(self.cargo.sources)
+        saved.sources = dict(self.selection.sources)
         saved.write()
-        if images := self.cargo.images:
+        if images := self.selection.images:
             with _cancelable():
                 write = partial(export, cluster, node.name, images, progress=operation.progress)
                 replacement.store(saved, replacement.IMAGES, write)
@@ -177,17 +178,19 @@ class Prepare(Action[Operation]):
 @dataclass(frozen=True)
 class SaveData(Action[Operation]):
     node: str
-    cargo: Cargo
+    selection: Selection
 
     def describe(self) -> str:
         return f"save the labels of {self.node}, and the data that is kept"
 
     def run(self, operation: Operation, /) -> None:
-        if self.cargo:
+        if self.selection:
             saved = saved_volumes.read(operation.cluster.store, self.node)
             assert saved is not None
             with _cancelable():
-                replacement.save(operation, operation.cluster.node(self.node), self.cargo, saved)
+                replacement.save(
+                    operation, operation.cluster.node(self.node), self.selection, saved
+                )
         rejoin.remember_labels(operation, leaving=[self.node])
 
 
@@ -222,19 +225,19 @@ def _cancelable() -> Iterator[None]:
         raise
 
 
-def _find_cargo(
+def _select_data(
     operation: Operation, survey: Survey, node: Node, earlier: Collection[str], *, may_delete: bool
-) -> tuple[Cargo, Survey]:
+) -> tuple[Selection, Survey]:
     """Return what the new machine gets, and a survey that knows all users of it."""
     layout = Homes.read(operation.view) if survey.manager else Layout({}, {}, ())
     mounts = {n: {*data_of(s, disposable=True), *read_only(s)} for n, s in layout.specs.items()}
     # Homes outlast their stacks, and a node that has left the swarm has lost its containers.
     paths = set(earlier).union(*mounts.values(), *(home.data for home in layout.records.values()))
-    cargo = find_data(operation, node, paths)
-    mounts = {name: cargo.sources.keys() & map(normpath, own) for name, own in mounts.items()}
+    selection = find_data(operation, node, paths)
+    mounts = {name: selection.sources.keys() & map(normpath, own) for name, own in mounts.items()}
     survey = _with_inputs(operation, survey, node.name, mounts)
     images = _local_images(layout, survey, node, mounts) | _own_builds(operation, node)
-    return measure(operation, node, images, cargo, may_delete=may_delete), survey
+    return measure(operation, node, images, selection, may_delete=may_delete), survey
 
 
 def _with_inputs(

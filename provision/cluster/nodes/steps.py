@@ -197,7 +197,7 @@ class FinishRole(NodeAction):
 
     def run(self, operation: Operation, /) -> None:
         if "swarm" in self.parts:
-            overlay_repair.mend_networks(operation)
+            overlay_repair.repair_networks(operation)
         if (node := operation.cluster.node(self.node)).swarm == "manager":
             roles = "manager and Consul server" if node.consul else "manager"
             operation.progress(f"{node.name}: promoted to {roles}")

@@ -35,13 +35,13 @@ _SCHEDULE_TIMEOUT = 5.0
 _STOP_TIMEOUT = 120.0
 
 
-def own_labels(labels: Mapping[str, str]) -> dict[str, str]:
+def user_labels(labels: Mapping[str, str]) -> dict[str, str]:
     """Return the labels that users have set."""
     return {key: text for key, text in labels.items() if not key.startswith("provision.")}
 
 
 def save_labels(operation: Operation, labels: Mapping[str, Mapping[str, str]]) -> None:
-    """Keep the labels of nodes for ``welcome``. Those that an interrupted run has kept win."""
+    """Save the labels of nodes for ``restore_labels``. Those of an interrupted run are kept."""
     if labels:
         store = operation.cluster.store
         journal.LABELS.write(store, {**labels, **journal.LABELS.read(store)})
@@ -52,7 +52,7 @@ def remember_labels(operation: Operation, leaving: Collection[str] = ()) -> None
     view, declaration, kept = operation.view, operation.cluster.declaration, {}
     with suppress(NoAnswer):  # There is no swarm.
         for entry in members(view, answering_manager(view)):
-            labels = own_labels(entry.labels)
+            labels = user_labels(entry.labels)
             if (
                 entry.name in declaration.names
                 and labels.keys() - declaration.node(entry.name).labels.keys()
@@ -62,7 +62,7 @@ def remember_labels(operation: Operation, leaving: Collection[str] = ()) -> None
     save_labels(operation, kept)
 
 
-def welcome(operation: Operation) -> None:
+def restore_labels(operation: Operation) -> None:
     """Label the nodes after they have joined, and name the services that still wait."""
     declaration = operation.cluster.declaration
     for name, labels in journal.LABELS.read(operation.cluster.store).items():

@@ -1,5 +1,5 @@
 """Operate a swarm: membership, drains, backups, upgrades and recovery.
 
-``members`` reads the swarm's nodes from a manager, and ``state`` reads and writes the data that a
-manager keeps on its disk. The other modules implement the commands.
+``provision.access.swarm`` reads the swarm's nodes from a manager, and ``state`` reads and writes
+the data that a manager keeps on its disk. The other modules implement the commands.
 """

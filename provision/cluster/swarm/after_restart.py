@@ -62,7 +62,7 @@ def restart_docker(operation: Operation, node: Node) -> None:
     operation.module(node, "command", {"argv": ["systemctl", "restart", "docker"]}, _START_TIMEOUT)
 
 
-def revive_services(operation: Operation) -> None:
+def start_stopped_services(operation: Operation) -> None:
     """Start the services that stopped with their node, and that Swarm takes for finished."""
     view = operation.view
     for name in stopped_services(view):

@@ -6,7 +6,7 @@ from provision.access import snapshot
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.swarm import restart
 from provision.cluster.swarm.after_restart import restart_docker
-from provision.cluster.swarm.after_restart import revive_services as revive_services
+from provision.cluster.swarm.after_restart import start_stopped_services as start_stopped_services
 from provision.errors import MachineError
 from provision.terminal import clean
 from provision.verify.checks import network, network_agents
@@ -17,7 +17,7 @@ _REJOIN_TIMEOUT = 60.0
 
 
 @convert_no_answer()
-def mend_networks(operation: Operation) -> None:
+def repair_networks(operation: Operation) -> None:
     """Remove stale interfaces, and restart the Engines that are cut off from overlay networks.
 
     After `docker swarm leave`, Docker can keep port 7946, and then fails to start its network

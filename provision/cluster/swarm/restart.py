@@ -1,7 +1,7 @@
 """Restart Docker Engines, one at a time. Every command that restarts an Engine does it here.
 
 Tasks without local data move to other nodes first. The others wait for their node: ``hold`` pauses
-the nodes that could take them, and ``comeback`` restores everything afterward.
+the nodes that could take them, and ``after_restart`` restores everything afterward.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from provision.cluster.swarm.after_restart import (
     Returning,
     bring_back,
     interrupted,
-    revive_services,
+    start_stopped_services,
 )
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
 from provision.errors import MachineError, ProvisionError
@@ -163,7 +163,7 @@ def _look(operation: Operation, node: Node, wait: float) -> tuple[Survey, Node |
     if manager is not None:
         _finish_others(operation, manager, identity, wait)
         # A restart deletes ended containers, and only they show that a task was cut short.
-        revive_services(operation)
+        start_stopped_services(operation)
         survey = survey_of(node.name, manager.name)
         if survey.nodes[manager.name].services is not None:
             return survey, manager

@@ -61,7 +61,7 @@ class ReturnLabels(Action[Operation]):
         manager, about = self.manager, self.about
         if manager.name != about.host:
             entry = next(e for e in members(operation.view, manager) if e.id == about.node)
-            labels = rejoin.own_labels(entry.labels)
+            labels = rejoin.user_labels(entry.labels)
             rejoin.save_labels(operation, {about.host: labels})
             hold.change(operation, manager, entry.id, labels_to_remove=list(labels))
         rejoin.label_homes(operation)
@@ -101,8 +101,8 @@ class StartServices(Action[Operation]):
 
     def run(self, operation: Operation, /) -> None:
         operation.progress(f"all {len(operation.view.nodes)} nodes are in swarm {self.swarm}")
-        overlay_repair.mend_networks(operation)
-        rejoin.welcome(operation)
+        overlay_repair.repair_networks(operation)
+        rejoin.restore_labels(operation)
         homes = Homes.read(operation.view)
         rejoin.reschedule(homes.engine, [n for n, spec in homes.specs.items() if replicas(spec)])
 

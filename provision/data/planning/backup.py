@@ -8,7 +8,7 @@ from typing import Any
 
 from provision.access import homes
 from provision.agent.docker.service_state import is_job
-from provision.cluster.placement.rejoin import own_labels
+from provision.cluster.placement.rejoin import user_labels
 from provision.cluster.steps.step import Action
 from provision.data.contents import DUMP, Item, Part, Result
 from provision.data.inventory.images import account_images
@@ -127,7 +127,7 @@ def _manifest(snapshot: Snapshot, items: Sequence[Item], data: Sequence[Item]) -
     """Return what a rebuild has to know about the services."""
     entries, with_data = snapshot.layout.entries, {name for item in data for name in item.users}
     return {
-        "labels": {name: own_labels(row["Spec"].get("Labels") or {}) for name, row in entries},
+        "labels": {name: user_labels(row["Spec"].get("Labels") or {}) for name, row in entries},
         "architectures": {
             name: platform["Architecture"]
             for name, row in entries

@@ -284,7 +284,7 @@ def test_start_locks_at_the_new_addresses_before_it_changes_services(lab, monkey
 
     monkeypatch.setattr(SessionPool, "get", get)
     monkeypatch.setattr(SessionPool, "has_reached", lambda _, name: lab.machines[name].is_on)
-    monkeypatch.setattr(power.aftercare, "mend_networks", mend)
+    monkeypatch.setattr(power.overlay_repair, "repair_networks", mend)
     assert "far enough" in lab.run("start", 2)
     assert seen == [CLUSTER, "127.0.9.1"]
 

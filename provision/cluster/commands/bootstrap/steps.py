@@ -195,9 +195,9 @@ class ResumeServices(BootstrapStep):
         return "repair overlay networks, and let services run where their data is"
 
     def run(self, context: BootstrapContext, /) -> None:
-        overlay_repair.mend_networks(context.operation)
-        rejoin.welcome(context.operation)
-        overlay_repair.revive_services(context.operation)
+        overlay_repair.repair_networks(context.operation)
+        rejoin.restore_labels(context.operation)
+        overlay_repair.start_stopped_services(context.operation)
         recovery_steps.forget(context.operation)
         replacement.conclude(context.operation)
 

@@ -18,7 +18,7 @@ from provision.agent.cluster.data_extraction import extract
 from provision.cluster.connections import node_ssh
 from provision.cluster.nodes.data import archives, saved_volumes
 from provision.cluster.nodes.data.saved_volumes import SavedVolumes, Source, archive_name
-from provision.cluster.nodes.data.selection import Cargo, megabytes, require_room
+from provision.cluster.nodes.data.selection import Selection, megabytes, require_room
 from provision.cluster.placement import pins
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.swarm.state import data_root
@@ -40,18 +40,18 @@ def is_replaced(operation: Operation, saved: SavedVolumes) -> bool:
     return saved.has_new_machine
 
 
-def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) -> None:
+def save(operation: Operation, node: Node, selection: Selection, saved: SavedVolumes) -> None:
     """Stop the last writers on a drained node, and add its verified data to the stored images.
 
     Raises:
         MachineError: a step failed. The data on the node is unchanged.
     """
-    digests = {IMAGES: _digest(saved.folder / IMAGES)} if cargo.images else {}
-    names = list(cargo.sources)
+    digests = {IMAGES: _digest(saved.folder / IMAGES)} if selection.images else {}
+    names = list(selection.sources)
     _stop_writers(operation, node, saved, names)
 
     def pack(file: IO[bytes]) -> None:
-        size = megabytes(sum(source.size for source in cargo.sources.values()))
+        size = megabytes(sum(source.size for source in selection.sources.values()))
         operation.progress(f"{node.name}: saving volumes and folders ({size})")
         archives.pack(operation.cluster, node.name, names, file, operation.progress)
         file.seek(0)
@@ -63,11 +63,11 @@ def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) ->
         digests[DATA] = _digest(saved.folder / DATA)
     saved.volumes = [
         {"Name": row["Name"], "Labels": row.get("Labels"), "DriverOpts": row.get("Options")}
-        for row in cargo.volumes
+        for row in selection.volumes
     ]
     # A deployment may have marked the data since the plan.
     copies = operation.view.call(node, data.examine, names, False, action="examine its data")
-    for name, source in cargo.sources.items():
+    for name, source in selection.sources.items():
         saved.sources[name] = Source(copies[name]["path"], source.size, copies[name]["tokens"])
     saved.archives = digests
     saved.write()

@@ -34,7 +34,7 @@ _USAGE = 'for p; do for unit in -B1 --inodes; do du -s $unit "$p" | cut -f1 | he
 
 
 @dataclass(frozen=True, slots=True)
-class Cargo:
+class Selection:
     """What can be carried over from a node.
 
     Parameters:
@@ -51,7 +51,7 @@ class Cargo:
         return bool(self.volumes or self.sources or self.images)
 
 
-def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> Cargo:
+def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> Selection:
     """Return a node's volumes, its mounted folders, and those of ``paths``. Raises NoAnswer."""
     engine = operation.view.engine(node, "list its volumes")
     folders, temporary = {data.STACK_FOLDERS, *paths}, set()
@@ -66,23 +66,23 @@ def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> 
             temporary |= anonymous
     rows = engine.get("/volumes").get("Volumes") or ()
     volumes = [row for row in rows if row["Driver"] == "local" and row["Name"] not in temporary]
-    return Cargo(volumes, _sources(operation, node, volumes, folders))
+    return Selection(volumes, _sources(operation, node, volumes, folders))
 
 
 def measure(
     operation: Operation,
     node: Node,
     images: Collection[str],
-    cargo: Cargo | None = None,
+    selection: Selection | None = None,
     *,
     may_delete: bool = False,
-) -> Cargo:
+) -> Selection:
     """Add the images that a node has to its data. Raises UsageError if there is no room here.
 
     Parameters:
         may_delete: the user has approved the loss of data, so leave out folders that do not fit.
     """
-    cargo = find_data(operation, node) if cargo is None else cargo
+    selection = find_data(operation, node) if selection is None else selection
     engine, details = operation.view.engine(node, "read an image"), {}
     for image in sorted(images):
         with suppress(NoAnswer):  # The node lacks it.
@@ -92,34 +92,36 @@ def measure(
     earlier_files = saved_volumes.folder_of(store, node.name).glob("*")
     free = shutil.disk_usage(store.directory).free + sum(f.stat().st_size for f in earlier_files)
     if may_delete:
-        cargo = _fitting(operation, node, cargo, free - _RESERVE - needed)
-    needed += sum(source.size for source in cargo.sources.values())
+        selection = _fitting(operation, node, selection, free - _RESERVE - needed)
+    needed += sum(source.size for source in selection.sources.values())
     if needed and needed + _RESERVE > free:
         raise UsageError(
             f"nothing was changed, because the data of {node.name} needs "
             f"{megabytes(needed + _RESERVE)} in {store.directory}, which has {megabytes(free)}",
             hint="free space on this machine, or remove the volumes that you no longer need",
         )
-    return Cargo(cargo.volumes, cargo.sources, {n: content_of(row) for n, row in details.items()})
+    return Selection(
+        selection.volumes, selection.sources, {n: content_of(row) for n, row in details.items()}
+    )
 
 
-def _fitting(operation: Operation, node: Node, cargo: Cargo, room: int) -> Cargo:
+def _fitting(operation: Operation, node: Node, selection: Selection, room: int) -> Selection:
     """Leave out the largest mounted folders until the rest fits. Volumes and projects stay."""
-    sources = dict(cargo.sources)
+    sources = dict(selection.sources)
     volumes = [s.path for name, s in sources.items() if not name.startswith("/")]
     projects = [s.path for name, s in sources.items() if data.is_in(name, data.STACK_FOLDERS)]
-    for folder in sorted(cargo.sources.values(), key=lambda source: -source.size):
+    for folder in sorted(selection.sources.values(), key=lambda source: -source.size):
         if sum(source.size for source in sources.values()) <= room:
             break
         is_needed = any(data.is_in(path, folder.path) for path in (*volumes, *projects))
         if folder.size and not is_needed:
             sources = {n: s for n, s in sources.items() if not data.is_in(s.path, folder.path)}
     if sum(source.size for source in sources.values()) > room:
-        return cargo  # The refusal names the whole size.
-    for name in sorted(cargo.sources.keys() - sources.keys()):
+        return selection  # The refusal names the whole size.
+    for name in sorted(selection.sources.keys() - sources.keys()):
         line = f"warning: folder {name} on {node.name} is deleted, because its copy has no room"
         operation.progress(clean(f"{line} in {operation.cluster.store.directory}"))
-    return Cargo(cargo.volumes, sources)
+    return Selection(selection.volumes, sources)
 
 
 def _sources(

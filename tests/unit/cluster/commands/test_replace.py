@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from provision.cluster.commands.replace import SaveData
 from provision.cluster.model.shape import Shape
-from provision.cluster.nodes.data.selection import Cargo
+from provision.cluster.nodes.data.selection import Selection
 from provision.cluster.nodes.planning import plan_replacement
 from provision.cluster.nodes.snapshot import Snapshot
 from tests.unit.cluster.survey.test_removal_effects import container, service, survey
@@ -12,7 +12,9 @@ from tests.unit.cluster.survey.test_removal_effects import container, service, s
 
 def plan(nodes, name, carried, *, force):
     snapshot = Snapshot(Shape(2, 1).declaration("lab"), nodes)
-    steps = plan_replacement(snapshot, name, carried, SaveData(name, Cargo()), force=force, wait=1)
+    steps = plan_replacement(
+        snapshot, name, carried, SaveData(name, Selection()), force=force, wait=1
+    )
     return [effect for step in steps for effect in step.effects()]
 
 

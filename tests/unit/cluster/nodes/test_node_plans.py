@@ -11,7 +11,7 @@ from provision.cluster.commands.replace import SaveData
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.model.shape import Shape
 from provision.cluster.nodes import planning, steps
-from provision.cluster.nodes.data.selection import Cargo
+from provision.cluster.nodes.data.selection import Selection
 from provision.cluster.nodes.machine_steps import Destroy
 from provision.cluster.nodes.planning import Request
 from provision.cluster.nodes.snapshot import ClusterState, Snapshot
@@ -121,7 +121,7 @@ def test_several_changes_keep_both_quorums_and_name_all_losses(snapshot, data, f
 @given(snapshots(), st.data(), some(["data", "own"]), st.booleans())
 def test_a_replacement_copies_or_names_each_volume(snapshot, data, carried, force):
     name = data.draw(st.sampled_from(snapshot.declaration.names))
-    saving = SaveData(name, Cargo())
+    saving = SaveData(name, Selection())
     try:
         plan = planning.plan_replacement(snapshot, name, carried, saving, force=force, wait=1)
     except UsageError:
