@@ -71,7 +71,7 @@ def still_needed(snapshot: Snapshot, earlier: Collection[Key], saved: Collection
         earlier: what the expired backups contain.
         saved: what the new backup contains.
     """
-    existing = _dumps_and_images_in_use(snapshot).intersection(earlier)
+    existing = {key for key in _dumps_and_images_in_use(snapshot) if key in earlier}
     # Look on every node, because the data may have moved since it was saved.
     sources = {name for node, name in earlier if node}
     for node in snapshot.nodes:
