@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-from provision.access.homes import data_of, replicas
-from provision.cluster.model.changes import Verb
+from provision.access.homes import Home, data_of, replicas
+from provision.cluster.model.changes import Kind, Verb
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
@@ -15,91 +15,146 @@ from provision.data.snapshot import Snapshot
 from provision.data.steps.placing import Reserve, SetHomes, Start, Transfer
 from provision.errors import UsageError, did_you_mean
 
-
-def similar_name(name: str, known: Collection[str]) -> str | None:
-    """Return a hint for a name that is misspelled, or lacks its stack's name."""
-    whole = " or ".join(f"'{full}'" for full in sorted(known) if full.endswith(f"_{name}"))
-    return f"did you mean {whole}?" if whole else did_you_mean(name, known)
-
-
-def unknown_service(name: str, known: Collection[str]) -> UsageError:
-    return UsageError(
-        f"there is no service '{name}' with one replica and local data",
-        hint=similar_name(name, known) or "run `provision cluster home` to list them",
-    )
-
-
-def _move(
-    group: Group, node: str, wait: float = DRAIN_TIMEOUT, ending: Collection[str] = ()
-) -> list[Action[Operation]]:
-    """Return the steps that move services with their data. The old node keeps its copy."""
-    snapshot, origin = group.snapshot, group.node
-    if not snapshot.is_intact(snapshot.places[group.members[0].service]):
-        raise UsageError(
-            f"the data of {group.names} cannot be moved, because {origin or 'its node'} does "
-            "not answer or no longer has it",
-            hint="run `provision status` to see the ways out",
-        )
-    sources = {s: snapshot.labels(origin, s) for s in group.sources if s in snapshot.copies[origin]}
-    changes = [data_effect(Verb.MOVE, source, origin, f"to {node}") for source in sources]
-    transfer = Transfer(origin, node, sources, expected=changes)
-    steps = [transfer, switch(snapshot, node, list(sources))]
-    return group.restart_on(node, steps, verb=Verb.MOVE, wait=wait, ending=ending)
+_SERVICE_OF_STACK = re.compile(r"[a-zA-Z0-9][\w-]*_[\w-]+", re.ASCII)
+"""The form STACK_SERVICE, which the names of all deployed services have."""
 
 
 def plan_evacuation(snapshot: Snapshot, node: str, wait: float, *, destroyed: bool = False) -> Plan:
     """Move all single replicas with data off a node that is then drained, or even destroyed."""
-    ending = ("service", "container") if destroyed else ("service",)
-    steps, planned = [], dict[str, str]()
+    # A drain stops the node's services. Its plain containers end only with the machine.
+    ending = (Kind.SERVICE, Kind.CONTAINER) if destroyed else (Kind.SERVICE,)
+    steps = []
+    destinations: dict[str, str] = {}
     for service, home in snapshot.places.items():
-        if home.node == node and service in snapshot.specs and service not in planned:
-            group = Group.of(snapshot, home)
-            if group.sources:
-                destination = group.destination(None, leaving=True, planned=planned.values())
-                planned |= {member.service: destination for member in group.members}
-                steps += _move(group, destination, wait, ending)
+        if home.node != node:
+            continue
+        if service not in snapshot.specs:
+            continue  # The data of a removed service stays where it is.
+        if service in destinations:
+            continue  # It moves with a service whose data it shares.
+        group = Group.of(snapshot, home)
+        if not group.sources:
+            continue
+        destination = group.destination(None, leaving=True, planned=destinations.values())
+        for member in group.members:
+            destinations[member.service] = destination
+        steps += _move(group, destination, wait, ending)
     return Plan(steps)
 
 
 def plan_home(
     snapshot: Snapshot, service: str, named: str | None, *, with_data: bool, empty: bool
 ) -> Plan:
-    """Plan `cluster home`."""
+    """Plan `cluster home`.
+
+    Parameters:
+        named, with_data, empty: the options ``--node``, ``--move`` and ``--empty``.
+    """
     home = snapshot.places.get(service)
-    if home is None and (spec := snapshot.specs.get(service)) and replicas(spec) and data_of(spec):
+    if home is None:
+        _refuse_replicas_with_data(snapshot, service)
+    if home is None or not home.data:
+        if with_data or empty:
+            raise unknown_service(service, snapshot.places)
+        return _plan_reservation(snapshot, service, named)
+    group = Group.of(snapshot, home)
+    node = group.destination(named, leaving=with_data)
+    if with_data and node != group.node:
+        return Plan(_move(group, node))
+    if empty:
+        return _plan_empty_start(group, node)
+    return _plan_existing_copy(group, home, node)
+
+
+def _refuse_replicas_with_data(snapshot: Snapshot, service: str) -> None:
+    """Raise UsageError if a service without a home has replicas that write data to their nodes."""
+    spec = snapshot.specs.get(service)
+    if spec and replicas(spec) and data_of(spec):
         error = unknown_service(service, ())
         error.hint = (
             f"to choose one of its nodes' copies, stop it with `provision docker service scale "
             f"{service}=0`, run this command again, and deploy it"
         )
         raise error
-    if home is None or not home.data:
-        is_of_stack = re.fullmatch(r"[a-zA-Z0-9][\w-]*_[\w-]+", service, re.ASCII)
-        if with_data or empty or not (named and is_of_stack) or service in snapshot.specs:
-            raise unknown_service(service, snapshot.places)
-        return Plan([Reserve(service, named)])
-    group = Group.of(snapshot, home)
-    node, sources = group.destination(named, leaving=with_data), group.sources
-    if with_data and node != group.node:
-        return Plan(_move(group, node))
-    if empty:
-        question = f"Start {group.names} on {node} without the data in {', '.join(sources)}?"
-        return Plan(
-            group.restart_on(node, [switch(snapshot, node, sources, empty=True)]), (), question
-        )
-    if missing := [source for source in sources if source not in snapshot.copies[node]]:
+
+
+def _plan_reservation(snapshot: Snapshot, service: str, node: str | None) -> Plan:
+    """Reserve a node for a service of a stack that is not deployed yet, or raise UsageError."""
+    is_deployed = service in snapshot.specs
+    could_be_deployed = bool(_SERVICE_OF_STACK.fullmatch(service))
+    if node and could_be_deployed and not is_deployed:
+        return Plan([Reserve(service, node)])
+    raise unknown_service(service, snapshot.places)
+
+
+def _plan_empty_start(group: Group, node: str) -> Plan:
+    """Start services on a node without data. Files that are in the way are renamed."""
+    empty_sources = switch(group.snapshot, node, group.sources, empty=True)
+    question = f"Start {group.names} on {node} without the data in {', '.join(group.sources)}?"
+    return Plan(group.restart_on(node, [empty_sources]), question=question)
+
+
+def _plan_existing_copy(group: Group, home: Home, node: str) -> Plan:
+    """Give services their home with the files that a node already has. Nothing is copied."""
+    snapshot = group.snapshot
+    sources = group.sources
+    missing = [source for source in sources if source not in snapshot.copies[node]]
+    if missing:
         raise UsageError(
             f"nothing was changed, because {node} does not have {', '.join(missing)}",
-            hint=f"add --move to copy the data there, or run `provision cluster home {service}` to "
-            "list the copies",
+            hint=f"add --move to copy the data there, or run `provision cluster home "
+            f"{home.service}` to list the copies",
         )
-    is_filled = any(not snapshot.copy(node, source).is_empty for source in sources)
-    if not is_filled and not (node == group.node and snapshot.is_intact(home)):
+    stays = node == group.node
+    has_files = any(not snapshot.copy(node, source).is_empty for source in sources)
+    is_current_copy = stays and snapshot.is_intact(home)  # It counts even while it is empty.
+    if not has_files and not is_current_copy:
         raise UsageError(
             f"nothing was changed, because {', '.join(sources)} on {node} has no files",
             hint="add --move to copy the data there, or --empty to start without it",
         )
-    if node == group.node:
-        return Plan([SetHomes(group.members, {}), Start(group.members)])
+    if stays:  # Recording the home restarts nothing.
+        return Plan([SetHomes(group.members, labels={}), Start(group.members)])
     question = f"Restart {group.names} with the copy on {node}?"
-    return Plan(group.restart_on(node, []), (), question, terminal_only=True)
+    return Plan(group.restart_on(node, []), question=question, terminal_only=True)
+
+
+def _move(
+    group: Group, node: str, wait: float = DRAIN_TIMEOUT, ending: Collection[Kind] = ()
+) -> list[Action[Operation]]:
+    """Return the steps that move services with their data. The old node keeps its copy.
+
+    Parameters:
+        wait, ending: see ``Group.restart_on``.
+    """
+    snapshot = group.snapshot
+    origin = group.node
+    recorded_home = snapshot.places[group.members[0].service]
+    if not snapshot.is_intact(recorded_home):
+        raise UsageError(
+            f"the data of {group.names} cannot be moved, because {origin or 'its node'} does "
+            "not answer or no longer has it",
+            hint="run `provision status` to see the ways out",
+        )
+    sources = [source for source in group.sources if source in snapshot.copies[origin]]
+    labels = {source: snapshot.labels(origin, source) for source in sources}
+    effects = [data_effect(Verb.MOVE, source, origin, f"to {node}") for source in sources]
+    steps = [Transfer(origin, node, labels, expected=effects), switch(snapshot, node, sources)]
+    return group.restart_on(node, steps, verb=Verb.MOVE, wait=wait, ending=ending)
+
+
+def unknown_service(name: str, known: Collection[str]) -> UsageError:
+    """Return the error for a name that belongs to no service which can have a home."""
+    return UsageError(
+        f"there is no service '{name}' with one replica and local data",
+        hint=similar_name(name, known) or "run `provision cluster home` to list them",
+    )
+
+
+def similar_name(name: str, known: Collection[str]) -> str | None:
+    """Return a hint for a name that is misspelled, or lacks its stack's name."""
+    full_names = [full_name for full_name in sorted(known) if full_name.endswith(f"_{name}")]
+    if not full_names:
+        return did_you_mean(name, known)
+    choices = " or ".join(f"'{full_name}'" for full_name in full_names)
+    return f"did you mean {choices}?"

@@ -1,36 +1,23 @@
-"""What moves and restores share: the services around some data, and the steps that restart them."""
+"""What moves and restores share: the services around some data, and the choice of their node."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from provision.access import homes
 from provision.access.homes import Home
-from provision.agent.cluster.survey.stored import ANONYMOUS
-from provision.agent.docker.service_state import is_job
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.placement import rules
 from provision.cluster.placement.rules import candidates
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.contents import kind_of
+from provision.data.planning.restarts import services_at_homes, with_restarts
 from provision.data.snapshot import Snapshot, declared_mounts
-from provision.data.steps.looking import LookAgain
-from provision.data.steps.placing import CreateVolumes, Follow, SetHomes, Start, Stop, Switch, Tie
-from provision.data.steps.waiting import AwaitServices
+from provision.data.steps.placing import CreateVolumes, SetHomes, Switch
 from provision.errors import UsageError
-from provision.stacks.specs import (
-    SCRATCH,
-    Row,
-    image_of,
-    is_disposable,
-    is_within,
-    mounts,
-    named_volumes,
-)
-from provision.terminal import clean
+from provision.stacks.specs import Row, image_of, is_within, named_volumes
 
 
 @dataclass(frozen=True)
@@ -44,22 +31,47 @@ class Plan:
 
 
 def data_effect(verb: Verb, source: str, node: str, details: str) -> Effect:
+    """Return an effect on a volume or path of a node."""
     return Effect(verb, Kind(kind_of(source)), source, node, details)
 
 
 def kept(snapshot: Snapshot, node: str, sources: Collection[str], fate: str) -> list[Effect]:
-    """Return the present files that the services will no longer see."""
+    """Return an effect for each source whose files stay on a node, but get out of use.
+
+    Parameters:
+        fate: what the plan says about these files, such as "no longer used".
+    """
     copies = {source: snapshot.copy(node, source) for source in sources}
-    return [
-        data_effect(Verb.KEEP, source, node, f"{copy}; {fate}" if copy.modified else fate)
-        for source, copy in copies.items()
-        if not copy.is_empty
-    ]
+    effects = []
+    for source, copy in copies.items():
+        if copy.is_empty:
+            continue
+        is_measured = bool(copy.modified)  # Its text then has the size and the date.
+        details = f"{copy}; {fate}" if is_measured else fate
+        effects.append(data_effect(Verb.KEEP, source, node, details))
+    return effects
 
 
 def switch(snapshot: Snapshot, node: str, sources: Sequence[str], *, empty: bool = False) -> Switch:
+    """Return the step that renames present files, and puts new ones, or none, in their place."""
     expected = kept(snapshot, node, sources, "its present files are renamed")
     return Switch(node, sources, empty, expected=expected)
+
+
+@dataclass
+class _Readers:
+    """What happens to the readers on a node when their data gets a home on another one.
+
+    Parameters:
+        following: the services that move with the data.
+        stranded: those that would go on reading the outdated copy, each with its kind:
+            ``service`` or ``container``.
+        stopped: an effect for each service that a drain keeps off the node for now.
+    """
+
+    following: list[str] = field(default_factory=list)
+    stranded: dict[str, Kind] = field(default_factory=dict)
+    stopped: list[Effect] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -71,49 +83,49 @@ class Group:
 
     @classmethod
     def of(cls, snapshot: Snapshot, first: Home) -> Group:
-        mounted = {n: {s for s in own if own[s].is_remote} for n, own in snapshot.copies.items()}
-        remote = mounted.pop(first.node, set())
-        # The node may be the file server of all others.
-        for source in set.intersection(*mounted.values() or [set()]):
-            if not any(snapshot.copy(node, source).is_tmpfs for node in mounted):
-                remote.add(source)
-
-        def whole(home: Home) -> Home:
-            spec = snapshot.specs.get(home.service)
-            data = {*home.data, *(homes.data_of(spec) if spec else ())}
-            return replace(home, data=sorted(data - remote))
-
-        members = [whole(first)]
-        places = snapshot.places.values()
-        others = [whole(h) for h in places if h.node == first.node and h.service != first.service]
-        for member in members:  # The list grows.
-            members += [
-                home
-                for home in others
-                if home not in members and snapshot.overlap(first.node, home.data, member.data)
-            ]
+        """Return a home with all that share files with it, directly or by way of another one."""
+        remote_sources = _remote_sources(snapshot, first.node)
+        neighbors = []
+        for home in snapshot.places.values():
+            if home.node == first.node and home.service != first.service:
+                neighbors.append(_with_local_data(snapshot, home, remote_sources))
+        members = [_with_local_data(snapshot, first, remote_sources)]
+        for member in members:  # The loop also visits the members that it appends.
+            for home in neighbors:
+                if home not in members and snapshot.overlap(first.node, home.data, member.data):
+                    members.append(home)
         return cls(snapshot, members)
 
     @property
     def node(self) -> str:
+        """Return the present home, or "" if it is unknown."""
         return self.members[0].node
 
     @property
     def specs(self) -> list[Row]:
+        """Return the Specs of the members whose services exist."""
         specs = self.snapshot.specs
         return [specs[home.service] for home in self.members if home.service in specs]
 
     @property
     def names(self) -> str:
+        """Return the existing services for a message, or the first member if all are removed."""
         return ", ".join(spec["Name"] for spec in self.specs) or self.members[0].service
 
     @property
     def sources(self) -> list[str]:
         """Return the data, with the mounts inside it, which may be links that lead elsewhere."""
-        data = {source for home in self.members for source in home.data}
-        mounted = {m.source for spec in self.specs for m in declared_mounts(spec) if m.writes}
-        inner = {source for source in mounted if any(is_within(source, outer) for outer in data)}
-        return sorted(data | {s for s in inner if not self.snapshot.copy(self.node, s).is_remote})
+        data = set[str]()
+        for home in self.members:
+            data.update(home.data)
+        inner_mounts = set[str]()
+        for spec in self.specs:
+            for mount in declared_mounts(spec):
+                is_inside_data = any(is_within(mount.source, outer) for outer in data)
+                is_remote = self.snapshot.copy(self.node, mount.source).is_remote
+                if mount.writes and is_inside_data and not is_remote:
+                    inner_mounts.add(mount.source)
+        return sorted(data | inner_mounts)
 
     def destination(
         self,
@@ -126,57 +138,91 @@ class Group:
         """Return the named node, or the best one. Raises UsageError if it cannot take the data.
 
         Parameters:
+            leaving: do not choose the present home, which is otherwise preferred.
             planned: the destinations of earlier moves in the same plan.
             provided: read-only sources that the node gets if it lacks them.
         """
-        snapshot = self.snapshot
-        names = (
-            [named] if named else candidates(snapshot.layout, snapshot.tasks, self.specs, planned)
-        )
-        names = [name for name in names if named or not (leaving and name == self.node)]
-        reasons = {name: self.obstacle(name, self.specs, provided) for name in names}
-        if free := [name for name in reasons if not reasons[name]]:
-            return self.node if self.node in free else free[0]
-        why = "; ".join(f"{name} {reason}" for name, reason in reasons.items())
+        if named:
+            nodes = [named]
+        else:
+            nodes = candidates(self.snapshot.layout, self.snapshot.tasks, self.specs, planned)
+            if leaving:
+                nodes = [node for node in nodes if node != self.node]
+        obstacles = {node: self.obstacle(node, self.specs, provided) for node in nodes}
+        suitable = [node for node, obstacle in obstacles.items() if not obstacle]
+        if self.node in suitable:
+            return self.node
+        if suitable:
+            return suitable[0]
+
+        reason = "no other active node meets the placement constraints"
+        if obstacles:
+            reason = "; ".join(f"{node} {obstacle}" for node, obstacle in obstacles.items())
+        hint = "name another node with --node"
+        if leaving and not named:
+            command = f"provision cluster home {self.members[0].service} --move --node NODE"
+            hint = f"add or activate a node, or name one with `{command}`"
         raise UsageError(
-            f"nothing was changed, because {self.names} cannot get a new home: "
-            + (why or "no other active node meets the placement constraints"),
-            hint=f"add or activate a node, or name one with `provision cluster home "
-            f"{self.members[0].service} --move --node NODE`"
-            if leaving and not named
-            else "name another node with --node",
+            f"nothing was changed, because {self.names} cannot get a new home: {reason}", hint=hint
         )
 
     def obstacle(self, node: str, specs: Sequence[Row], provided: Collection[str] = ()) -> str:
-        """Return why services cannot run with this data on a node, or ""."""
+        """Return the first reason why services cannot run with this data on a node, or ""."""
         snapshot = self.snapshot
-        if node not in snapshot.copies or node not in dict(snapshot.layout.entries):
+        answers = node in snapshot.copies
+        is_in_swarm = node in dict(snapshot.layout.entries)
+        if not answers or not is_in_swarm:
             return "does not answer or is not in the swarm"
         if node == self.node:
             return ""
-        for source in (s for s in self.sources if not snapshot.copy(node, s).is_local):
-            return f"does not have {source} on its own disk"
+        for source in self.sources:
+            if not snapshot.copy(node, source).is_local:
+                return f"does not have {source} on its own disk"
         for home in snapshot.places.values():
             if home.node == node and snapshot.overlap(node, home.data, self.sources):
                 return f"has data of service {home.service} under the same name"
         for spec in specs:
-            for mount in named_volumes(spec):
-                wanted = homes.declared_source(mount)
-                present = snapshot.volume_source(node, mount["Source"])
-                if wanted.startswith("/") and present not in (None, wanted):
-                    return f"has a volume {mount['Source']} that does not lead to {wanted}"
-            for source in homes.read_only(spec):
-                is_lacking = (
-                    snapshot.copy(node, source).is_empty > snapshot.copy(self.node, source).is_empty
-                )
-                if is_lacking and not snapshot.overlap(
-                    self.node, [source], [*self.sources, *provided]
-                ):
-                    return f"lacks {source}, which is mounted read-only and is not copied"
-            holders = snapshot.images.get(image_of(spec), {})
-            if node not in holders and self.node in holders and not holders[self.node].digest:
-                return f"lacks the image {image_of(spec)}, which `provision image push` sends"
+            obstacle = (
+                self._conflicting_volume(node, spec)
+                or self._missing_read_only_mount(node, spec, provided)
+                or self._missing_image(node, spec)
+            )
+            if obstacle:
+                return obstacle
         return ""
+
+    def _conflicting_volume(self, node: str, spec: Row) -> str:
+        """Return an obstacle if a volume should bind a folder, but the node's leads elsewhere."""
+        for mount in named_volumes(spec):
+            wanted = homes.declared_source(mount)
+            binds_folder = wanted.startswith("/")
+            present = self.snapshot.volume_source(node, mount["Source"])
+            # Docker keeps the options of a volume that exists, whatever a service asks for.
+            if binds_folder and present is not None and present != wanted:
+                return f"has a volume {mount['Source']} that does not lead to {wanted}"
+        return ""
+
+    def _missing_read_only_mount(self, node: str, spec: Row, provided: Collection[str]) -> str:
+        """Return an obstacle if a service reads files at its home that the node would not have."""
+        snapshot = self.snapshot
+        for source in homes.read_only(spec):
+            has_files_at_home = not snapshot.copy(self.node, source).is_empty
+            is_empty_on_node = snapshot.copy(node, source).is_empty
+            if has_files_at_home and is_empty_on_node:
+                is_copied = snapshot.overlap(self.node, [source], [*self.sources, *provided])
+                if not is_copied:
+                    return f"lacks {source}, which is mounted read-only and is not copied"
+        return ""
+
+    def _missing_image(self, node: str, spec: Row) -> str:
+        """Return an obstacle if the node lacks an image that the home did not get by a pull."""
+        image = image_of(spec)
+        holders = self.snapshot.images.get(image, {})
+        if node in holders or self.node not in holders:
+            return ""
+        if holders[self.node].digest:  # Only registries give digests, so the node can pull it.
+            return ""
+        return f"lacks the image {image}, which `provision image push` sends"
 
     def restart_on(
         self,
@@ -185,206 +231,159 @@ class Group:
         *,
         verb: Verb = Verb.RESTART,
         wait: float = DRAIN_TIMEOUT,
-        ending: Collection[str] = (),
+        ending: Collection[Kind] = (),
     ) -> list[Action[Operation]]:
         """Return steps that put the data on a node, between the stop and the start of its users.
 
         Parameters:
+            steps: those that put the files in place.
+            verb, wait: see ``with_restarts``.
             ending: what the same command then ends on the old node: ``service``, ``container``.
 
         Raises:
             UsageError: a reader would go on with the old node's copy.
         """
-        snapshot, origin, sources = self.snapshot, self.node, self.sources
-        outdated = {origin: sources} if origin != node and origin in snapshot.copies else {}
-        readers = {c.service or c.name: c for c, _ in snapshot.users(origin, sources) if outdated}
-        following, changes = [], []
-        if outdated and verb != "move":
-            changes = kept(snapshot, origin, sources, "no longer used")
-        elif origin in snapshot.silent:
-            fate = "that node does not answer; its files may be newer, and are no longer used"
-            changes = [data_effect(Verb.KEEP, source, origin, fate) for source in sources]
-        entry = dict(snapshot.layout.entries).get(origin)
-        if entry and entry["Spec"]["Availability"] == "drain":
-            ending = {*ending, "service"}
-        stranded = {}
-        for name in sorted(readers.keys() - _followers(snapshot, self.members)):
-            kind = "service" if readers[name].service else "container"
-            if kind == "service" and self._can_follow(name, node):
-                following.append(name)
-            elif kind not in ending:
-                stranded[name] = kind
-            elif "container" not in ending:
-                details = "it cannot follow the data, and finds an outdated copy if it returns"
-                changes.append(Effect(Verb.STOP, Kind(kind), name, origin, details))
-        new = [replace(home, node=node) for home in self.members]
-        labels = {source: snapshot.labels(origin, source) for source in sources}
-        bound = [
-            row
-            for name, row in snapshot.engine_volumes.get(origin, {}).items()
-            if row.get("Options") and snapshot.volume_source(origin, name) in sources
-            if snapshot.volume_source(node, name) is None
-        ]
-        steps = [*steps, *([CreateVolumes(node, bound)] if bound else [])]
-        steps = [*steps, SetHomes(new, labels, outdated, expected=changes)]
-        plan = around(snapshot, self.members, steps, following=following, verb=verb, wait=wait)
-        if stranded and not all(snapshot.copy(origin, source).is_empty for source in sources):
-            raise _left_behind(stranded, origin, sources)
+        snapshot = self.snapshot
+        origin = self.node
+        sources = self.sources
+        leaves_a_copy = origin != node and origin in snapshot.copies
+        readers = self._readers_at_origin(node, ending) if leaves_a_copy else _Readers()
+
+        data_steps = list(steps)
+        bound_volumes = self._bound_volumes_to_create(node)
+        if bound_volumes:
+            data_steps.append(CreateVolumes(node, bound_volumes))
+        set_homes = SetHomes(
+            homes=[replace(home, node=node) for home in self.members],
+            labels={source: snapshot.labels(origin, source) for source in sources},
+            outdated={origin: sources} if leaves_a_copy else {},
+            expected=[*self._effects_at_origin(leaves_a_copy, verb), *readers.stopped],
+        )
+        data_steps.append(set_homes)
+        plan = with_restarts(
+            snapshot, self.members, data_steps, following=readers.following, verb=verb, wait=wait
+        )
+        # This comes last, because a writer that stays is also a reader, and has its own error.
+        origin_has_files = any(not snapshot.copy(origin, source).is_empty for source in sources)
+        if readers.stranded and origin_has_files:
+            raise _stranded_readers_error(readers.stranded, origin, sources)
         return plan
 
+    def _effects_at_origin(self, leaves_a_copy: bool, verb: Verb) -> list[Effect]:
+        """Return the effects on the files of the old home. A move names them with its transfer."""
+        if leaves_a_copy and verb != Verb.MOVE:
+            return kept(self.snapshot, self.node, self.sources, "no longer used")
+        if self.node in self.snapshot.silent:
+            fate = "that node does not answer; its files may be newer, and are no longer used"
+            return [data_effect(Verb.KEEP, source, self.node, fate) for source in self.sources]
+        return []
+
+    def _readers_at_origin(self, destination: str, ending: Collection[Kind]) -> _Readers:
+        """Decide about each user of the old copy that does not move with the home anyway."""
+        kinds = {}
+        for container, _ in self.snapshot.users(self.node, self.sources):
+            if container.service:
+                kinds[container.service] = Kind.SERVICE
+            else:
+                kinds[container.name] = Kind.CONTAINER
+        ending_kinds = set(ending)
+        if _is_drained(self.snapshot, self.node):
+            ending_kinds.add(Kind.SERVICE)
+        is_destroyed = Kind.CONTAINER in ending_kinds
+
+        readers = _Readers()
+        for name in sorted(kinds.keys() - services_at_homes(self.snapshot, self.members)):
+            kind = kinds[name]
+            if kind == Kind.SERVICE and self._can_follow(name, destination):
+                readers.following.append(name)
+            elif kind not in ending_kinds:
+                readers.stranded[name] = kind
+            elif not is_destroyed:  # The node may be activated again.
+                details = "it cannot follow the data, and finds an outdated copy if it returns"
+                readers.stopped.append(Effect(Verb.STOP, kind, name, self.node, details))
+        return readers
+
     def _can_follow(self, service: str, node: str) -> bool:
-        snapshot, spec = self.snapshot, self.snapshot.specs.get(service)
-        return bool(
-            spec
-            and homes.replicas(spec)
-            and not homes.data_of(spec)
-            and list(snapshot.replicas_by_node(service)) == [self.node]
-            and node in candidates(snapshot.layout, snapshot.tasks, [spec])
-            and not self.obstacle(node, [spec])
+        """Return whether a service that reads this data can move with it to a node."""
+        snapshot = self.snapshot
+        spec = snapshot.specs.get(service)
+        if not spec:
+            return False
+        if not homes.replicas(spec):  # It is global, a job, or scaled to 0.
+            return False
+        if homes.data_of(spec):  # It would leave the data behind that it writes itself.
+            return False
+        runs_only_at_home = list(snapshot.replicas_by_node(service)) == [self.node]
+        if not runs_only_at_home:
+            return False
+        if node not in candidates(snapshot.layout, snapshot.tasks, [spec]):
+            return False
+        return not self.obstacle(node, [spec])
+
+    def _bound_volumes_to_create(self, node: str) -> list[Row]:
+        """Return the old node's volumes that bind a folder of this data, and that a node lacks."""
+        snapshot = self.snapshot
+        sources = self.sources
+        volumes = []
+        for name, volume in snapshot.engine_volumes.get(self.node, {}).items():
+            if not volume.get("Options"):
+                continue
+            binds_the_data = snapshot.volume_source(self.node, name) in sources
+            is_missing = snapshot.volume_source(node, name) is None
+            if binds_the_data and is_missing:
+                volumes.append(volume)
+        return volumes
+
+
+def _remote_sources(snapshot: Snapshot, node: str) -> set[str]:
+    """Return the sources that do not move with a home, because they are not only on its disk.
+
+    These are remote on its node, or on all other nodes: it may be the file server of those.
+    """
+    remote_by_node = {}
+    for name, copies in snapshot.copies.items():
+        remote_by_node[name] = {source for source, copy in copies.items() if copy.is_remote}
+    remote_sources = remote_by_node.pop(node, set())
+    if not remote_by_node:
+        return remote_sources
+    other_nodes = list(remote_by_node)
+    remote_on_all_others = set.intersection(*remote_by_node.values())
+    for source in remote_on_all_others:
+        # A tmpfs also counts as remote, but it has no file server.
+        is_tmpfs = any(snapshot.copy(other, source).is_tmpfs for other in other_nodes)
+        if not is_tmpfs:
+            remote_sources.add(source)
+    return remote_sources
+
+
+def _with_local_data(snapshot: Snapshot, home: Home, remote_sources: set[str]) -> Home:
+    """Return a home with its recorded data and all that its service writes now, unless remote."""
+    data = set(home.data)
+    spec = snapshot.specs.get(home.service)
+    if spec:
+        data.update(homes.data_of(spec))
+    return replace(home, data=sorted(data - remote_sources))
+
+
+def _is_drained(snapshot: Snapshot, node: str) -> bool:
+    row = dict(snapshot.layout.entries).get(node)
+    return row is not None and row["Spec"]["Availability"] == "drain"
+
+
+def _stranded_readers_error(
+    readers: Mapping[str, Kind], node: str, sources: Sequence[str]
+) -> UsageError:
+    """Return the error for readers that cannot follow. ``readers`` maps their names to kinds."""
+    remedies = []
+    if Kind.SERVICE in readers.values():
+        remedies.append(
+            f"keep such a service away with a constraint or `provision node drain {node}`"
         )
-
-
-def _left_behind(readers: Mapping[str, str], node: str, sources: Sequence[str]) -> UsageError:
-    ways = {
-        "service": f"keep such a service away with a constraint or `provision node drain {node}`",
-        "container": "stop such a container",
-    }
+    if Kind.CONTAINER in readers.values():
+        remedies.append("stop such a container")
+    names = ", ".join(f"{kind} {name}" for name, kind in readers.items())
     return UsageError(
         f"nothing was changed, because these cannot follow {', '.join(sources)}, and would go on "
-        f"reading an outdated copy on {node}: "
-        + ", ".join(f"{kind} {name}" for name, kind in readers.items()),
-        hint=", ".join(way for kind, way in ways.items() if kind in readers.values())
-        + ", and run the same command again",
+        f"reading an outdated copy on {node}: {names}",
+        hint=f"{', '.join(remedies)}, and run the same command again",
     )
-
-
-def _followers(snapshot: Snapshot, members: Sequence[Home]) -> set[str]:
-    """Return the services that stop when these homes lose their labels."""
-    texts = {homes.constraint(home.service) for home in members}
-    return {
-        name
-        for name, spec in snapshot.specs.items()
-        if texts & {homes.constraint(name), *homes.constraints(spec)}
-    }
-
-
-def around(
-    snapshot: Snapshot,
-    members: Sequence[Home],
-    steps: Sequence[Action[Operation]],
-    *,
-    following: Sequence[str] = (),
-    verb: Verb = Verb.RESTART,
-    wait: float = DRAIN_TIMEOUT,
-) -> list[Action[Operation]]:
-    """Stop the writers before these steps, and let every user see the new files after them.
-
-    Parameters:
-        members: the homes whose data changes.
-        following: readers that run at the first one's home from now on.
-    """
-    switched, new = dict[str, list[str]](), list[Home]()
-    outdated: Mapping[str, Sequence[str]] = {}
-    for step in steps:
-        if isinstance(step, Switch):
-            switched.setdefault(step.node, []).extend(step.sources)
-        elif isinstance(step, SetHomes):
-            new, outdated = list(step.homes), step.outdated
-    own, specs = _followers(snapshot, members) | {*following}, snapshot.specs
-    sources = {**switched, **outdated}
-    writers = _other_writers(snapshot, sources, own, may_stop=not outdated)
-    users = [c for node in switched for c, _ in snapshot.users(node, switched[node])]
-    readers = {c.service for c in users if c.service in specs and not is_job(specs[c.service])}
-    others = sorted((readers | writers) - own)
-    details = f"it then runs on {new[0].node}" if new and new[0].node != members[0].node else ""
-    details = "it is down during the copy" if verb == "move" else details
-    changes = [
-        Effect(Verb.RESTART, Kind.SERVICE, name, "", "Swarm runs this job again beside its data")
-        if is_job(specs[name])
-        else Effect(verb, Kind.SERVICE, name, members[0].node, details)
-        for name in sorted(own)
-        if outdated or not is_job(specs[name])
-    ]
-    changes += [
-        Effect(Verb.RESTART, Kind.SERVICE, name, "", "it mounts the data") for name in others
-    ]
-    changes += [
-        Effect(Verb.RESTART, Kind.CONTAINER, c.name, c.node) for c in users if not c.service
-    ]
-    tie = Tie(
-        [h for h in members if h.service in specs and not homes.has_home(specs[h.service])],
-        {
-            name: counts
-            for name in others
-            if homes.replicas(specs[name]) and (counts := snapshot.replicas_by_node(name))
-            if not any(map(homes.is_constraint, homes.constraints(specs[name])))
-            if not homes.setting(specs[name], rules.PIN)
-        },
-        {name: volumes for name, volumes in snapshot.unnamed.items() if name in (*own, *others)},
-    )
-    # A pin leaves no room for a new task beside the old one.
-    orders = {name: (specs[name].get("UpdateConfig") or {}).get("Order") for name in tie.replicas}
-    writers |= {name for name, order in orders.items() if order == "start-first"}
-    services = [name for name in (*sorted(own), *others) if not is_job(specs[name])]
-    replaced = {c.id: c.name for c in users if c.service in services}
-    pinned = {name: sum(counts.values()) for name, counts in tie.replicas.items()}
-    awaiting = AwaitServices(services, replaced, pinned, wait or DRAIN_TIMEOUT)
-    discarded = dict(_discarded(snapshot, services))
-    named = {(node, source) for node, own in sources.items() for source in own} | discarded.keys()
-    looking = LookAgain(snapshot, services, switched, named)
-    stopping = Stop(
-        [home.service for home in members],
-        sorted(writers),
-        sources,
-        expected=changes,
-        notes=sorted(set(discarded.values())),
-    )
-    return [
-        *([tie] if tie.homes or tie.replicas or tie.volumes else []),
-        *([Follow(following, members[0].service)] if following else []),
-        stopping,
-        *steps,
-        Start([home for home in new if home.service in specs] or new),
-        *([awaiting, looking] if services and (wait or tie.replicas) else []),
-    ]
-
-
-def _discarded(
-    snapshot: Snapshot, services: Collection[str]
-) -> Iterator[tuple[tuple[str, str], str]]:
-    """Yield the node and name of each anonymous volume whose files end with a task, and a note."""
-    for task in (c for c in snapshot.containers if c.is_running and c.service in services):
-        spec = snapshot.specs[task.service]
-        for target, source in task.sources.items():
-            is_declared = mounts(spec).get(target, {}).get("Source")
-            is_anonymous = ANONYMOUS.fullmatch(source) and not is_declared
-            is_data = not (SCRATCH.fullmatch(target) or is_disposable(spec, target))
-            if is_anonymous and is_data and not snapshot.copy(task.node, source).is_empty:
-                note = (
-                    f"warning: the files that service {task.service} has in {target} are lost with "
-                    "its present tasks, because that is an anonymous volume"
-                )
-                yield (task.node, source), clean(note)
-
-
-def _other_writers(
-    snapshot: Snapshot, data: Mapping[str, Sequence[str]], own: Collection[str], *, may_stop: bool
-) -> set[str]:
-    """Return the writers that no home stops. Raises UsageError if they cannot be stopped."""
-    writers = set()
-    for node, sources in data.items():
-        others = [
-            c for c, writes in snapshot.users(node, sources) if writes and c.service not in own
-        ]
-        if names := [
-            c.name
-            for c in others
-            if not may_stop or c.service not in snapshot.specs or is_job(snapshot.specs[c.service])
-        ]:
-            raise UsageError(
-                f"nothing was changed, because other containers on {node} write to "
-                f"{', '.join(sources)}: {', '.join(names)}",
-                hint="stop them, and run the same command again",
-            )
-        writers |= {container.service for container in others}
-    return writers

@@ -89,7 +89,7 @@ def test_it_notices_a_volume_of_the_image_whose_files_are_not_kept(lab, disable,
 def test_it_notices_an_anonymous_volume_that_a_move_drops(lab, disable):
     lab.push("db:1", "first /cache")
     lab.deploy(db=DB)
-    disable("data.planning.placement._discarded", lambda *_: ())
+    disable("data.planning.restarts._lost_anonymous_volumes", lambda *_: {})
     require_noticed(lab, MOVE, "until Swarm deletes that anonymous volume")
 
 
