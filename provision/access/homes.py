@@ -18,6 +18,7 @@ from typing import Any, Self
 
 from provision.access import repairs
 from provision.access.swarm import RESTART_LABEL, answering_manager, container_of, node_name
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.cluster.data import UNREADABLE, examine
 from provision.agent.cluster.survey.stored import may_hold_data
@@ -347,17 +348,18 @@ class Homes(Layout):
     def read(cls, view: ClusterView, engine: Engine | None = None) -> Self:
         """Ask a manager. Raises NoAnswer, or ModuleFailed with another client than the view's."""
         engine = engine or view.engine(answering_manager(view), "read or record the homes of data")
-        services, members = engine.get("/services"), engine.get("/nodes")
+        reader = SwarmReader(engine)
+        services = rows_of(reader.services())
+        members = rows_of(reader.nodes())
         configs = engine.get("/configs", {"filters": {"label": [RECORD]}})
         layout = cls.of(view.nodes, services, members, configs)
         return cls(layout.records, layout.specs, layout.entries, engine)
 
     def last_node(self, service: str) -> str:
         """Return the node that has a service's newest container, or ""."""
-        query = {"filters": {"service": [service]}}
-        return self.node_of_latest(
-            self.engine.get("/tasks", query) if service in self.specs else []
-        )
+        reader = SwarmReader(self.engine)
+        tasks = reader.tasks({"service": [service]}) if service in self.specs else []
+        return self.node_of_latest(rows_of(tasks))
 
     def waiting(self, view: ClusterView) -> dict[str, Finding]:
         """Return the obstacle of each service that should run, but cannot."""

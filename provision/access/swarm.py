@@ -1,12 +1,13 @@
-"""Read the swarm's nodes and their tasks from a manager."""
+"""Find a manager, and name the swarm's nodes as the cluster does. ``swarm_reader`` reads them."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.swarm_reader import Row, SwarmNode, SwarmReader, SwarmTask, rows_of
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.cluster.survey.tasks import ENDED_STATES as ENDED_STATES
 from provision.errors import UsageError
@@ -70,6 +71,11 @@ def node_name(nodes: Sequence[Node], row: Mapping[str, Any]) -> str:
     return name_of_host(nodes, host_name_of(row))
 
 
+def names_by_id(nodes: Sequence[Node], swarm_nodes: Iterable[SwarmNode]) -> dict[str, str]:
+    """Map the IDs of a swarm's nodes to their names in the cluster."""
+    return {entry.id: name_of_host(nodes, entry.host_name) for entry in swarm_nodes}
+
+
 def renamed(node: Node, host_name: str) -> Finding | None:
     """Return a finding if a node's host name is not the one that the cluster has recorded."""
     recorded = node.host_name or node.name
@@ -120,14 +126,14 @@ def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node
     raise NoAnswer(Finding(CLUSTER, "has no swarm manager that answers", reasons, hint))
 
 
-def node_rows(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
+def node_rows(view: ClusterView, manager: Node) -> list[Row]:
     """Return the swarm's nodes as the Engine lists them. Raises NoAnswer."""
-    return list(view.engine(manager, "list the swarm's nodes").get("/nodes"))
+    return rows_of(_swarm_nodes(view, manager))
 
 
 def members(view: ClusterView, manager: Node) -> list[Member]:
     """Return all nodes of the swarm. Raises NoAnswer if the manager is down or has no quorum."""
-    return [_member(node_name(view.nodes, row), row) for row in node_rows(view, manager)]
+    return [_member(view.nodes, entry) for entry in _swarm_nodes(view, manager)]
 
 
 def member(view: ClusterView, manager: Node, name: str) -> Member:
@@ -153,44 +159,46 @@ def member(view: ClusterView, manager: Node, name: str) -> Member:
     )
 
 
-def tasks(view: ClusterView, manager: Node, **filters: str) -> list[dict[str, Any]]:
+def tasks(view: ClusterView, manager: Node, **filters: str) -> list[Row]:
     """Return tasks as JSON objects of the Engine's API. Raises NoAnswer.
 
     Parameters:
         filters: filters of the Engine's API, such as ``node`` or ``service``.
     """
-    query = {"filters": {name: [value] for name, value in filters.items()}}
-    return list(view.engine(manager, "list the swarm's tasks").get("/tasks", query))
+    reader = SwarmReader(view.engine(manager, "list the swarm's tasks"))
+    return rows_of(reader.tasks({name: [value] for name, value in filters.items()}))
 
 
 def active(all_tasks: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     """Return the tasks that are running or about to run."""
-    return [task for task in all_tasks if task["Status"]["State"] not in ENDED_STATES]
+    return [task for task in all_tasks if SwarmTask(task).state not in ENDED_STATES]
 
 
 def container_of(task: Mapping[str, Any]) -> str:
     """Return the ID of a task's container, or "" if it has none."""
-    return (task["Status"].get("ContainerStatus") or {}).get("ContainerID") or ""
+    return SwarmTask(task).container_id
 
 
 def host_name_of(row: Mapping[str, Any]) -> str:
-    return str((row.get("Description") or {}).get("Hostname", ""))
+    return SwarmNode(row).host_name
 
 
-def _member(name: str, row: Mapping[str, Any]) -> Member:
-    manager, spec = row.get("ManagerStatus") or {}, row["Spec"]
-    description = row.get("Description") or {}
+def _swarm_nodes(view: ClusterView, manager: Node) -> list[SwarmNode]:
+    return SwarmReader(view.engine(manager, "list the swarm's nodes")).nodes()
+
+
+def _member(nodes: Sequence[Node], entry: SwarmNode) -> Member:
     return Member(
-        id=row["ID"],
-        name=name,
-        role=spec["Role"],
-        availability=spec["Availability"],
-        state=row["Status"]["State"],
-        leader=bool(manager.get("Leader")),
-        reachability=str(manager.get("Reachability") or ("unknown" if manager else "")),
-        labels=spec.get("Labels") or {},
-        engine=str((description.get("Engine") or {}).get("EngineVersion", "")),
-        authority=str((description.get("TLSInfo") or {}).get("TrustRoot", "")),
-        host_name=host_name_of(row),
-        message=row["Status"].get("Message") or "",
+        id=entry.id,
+        name=name_of_host(nodes, entry.host_name),
+        role=entry.role,
+        availability=entry.availability,
+        state=entry.state,
+        leader=entry.is_leader,
+        reachability=entry.reachability,
+        labels=entry.labels,
+        engine=entry.engine_version,
+        authority=entry.trust_root,
+        host_name=entry.host_name,
+        message=entry.message,
     )
