@@ -32,7 +32,8 @@ def manager_of(view: ClusterView, identity: str, last: Node) -> Node | None:
         identity: the node's ID in the swarm.
         last: the node to ask last.
     """
-    for node in sorted(view.nodes, key=lambda n: (n.name == last.name, n.swarm != "manager")):
+    managers_first = sorted(view.nodes, key=lambda node: node.swarm != "manager")
+    for node in sorted(managers_first, key=lambda node: node.name == last.name):
         try:
             swarm = swarm_of(view, node)
             has_quorum = swarm.get("ControlAvailable") and not swarm.get("Error")
@@ -57,7 +58,8 @@ def run_with_retries(
             return operation.module(node, module, args)
         except MachineError as error:
             failure = error
-            if not any(text in error.message for text in _TEMPORARY_ERRORS):
+            is_temporary = any(text in error.message for text in _TEMPORARY_ERRORS)
+            if not is_temporary:
                 break
     raise failure
 
@@ -70,30 +72,32 @@ def pause(operation: Operation, manager: Node, identity: str, rivals: Collection
         rivals: the IDs of the nodes to pause.
     """
     entries = [entry for entry in members(operation.view, manager) if entry.id in rivals]
-    entries = [entry for entry in entries if entry.availability == "active"]
-    for entry in entries:
+    active = [entry for entry in entries if entry.availability == "active"]
+    for entry in active:
         change(operation, manager, entry.id, availability="pause", labels={HOLD_LABEL: identity})
-    if entries:
-        operation.progress(f"note: {names_of(entries)}: paused, so that tasks wait for their data")
+    if active:
+        operation.progress(f"note: {names_of(active)}: paused, so that tasks wait for their data")
 
 
 def release(operation: Operation, manager: Node, identity: str) -> None:
     """Activate the nodes that were paused for the node with this ID."""
     entries = members(operation.view, manager)
-    entries = [entry for entry in entries if entry.labels.get(HOLD_LABEL) == identity]
-    for entry in entries:
+    held = [entry for entry in entries if entry.labels.get(HOLD_LABEL) == identity]
+    for entry in held:
+        # A node that somebody has drained in the meantime stays drained.
         availability = "active" if entry.availability == "pause" else entry.availability
         change(
             operation, manager, entry.id, availability=availability, labels_to_remove=[HOLD_LABEL]
         )
-    if entries:
-        operation.progress(f"note: {names_of(entries)}: no longer paused")
+    if held:
+        operation.progress(f"note: {names_of(held)}: no longer paused")
 
 
 def awaited(entries: Sequence[Member]) -> list[Member]:
     """Return the nodes for which others are paused."""
-    identities = {e.labels.get(HOLD_LABEL) for e in entries if e.availability == "pause"}
-    return [entry for entry in entries if entry.id in identities]
+    paused = [entry for entry in entries if entry.availability == "pause"]
+    awaited_ids = {entry.labels.get(HOLD_LABEL) for entry in paused}
+    return [entry for entry in entries if entry.id in awaited_ids]
 
 
 def names_of(entries: Sequence[Member]) -> str:

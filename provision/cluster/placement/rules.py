@@ -14,12 +14,8 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
-from provision.access.homes import (
-    Layout,
-    Spec,
-    constraint,
-    constraints,
-)
+from provision.access.homes import Layout, Spec, constraint, constraints
+from provision.access.swarm_reader import SwarmNode, SwarmTask
 from provision.cluster.survey.answers import meets
 
 PIN = "provision.pinned"
@@ -30,7 +26,8 @@ def constrained(
     spec: dict[str, Any], added: Sequence[str] = (), removed: Sequence[str] = ()
 ) -> dict[str, Any]:
     """Return a service's Spec with more or fewer constraints."""
-    texts = [text for text in dict.fromkeys([*constraints(spec), *added]) if text not in removed]
+    without_duplicates = dict.fromkeys([*constraints(spec), *added])
+    texts = [text for text in without_duplicates if text not in removed]
     task = spec["TaskTemplate"]
     placement = {**(task.get("Placement") or {}), "Constraints": texts}
     return {**spec, "TaskTemplate": {**task, "Placement": placement}}
@@ -38,17 +35,23 @@ def constrained(
 
 def at_home(spec: Spec) -> dict[str, Any]:
     """Return a service's Spec that keeps it at its home, with one task at a time."""
-    result = copy.deepcopy(constrained(unpinned(spec), added=[constraint(spec["Name"])]))
+    home_constraint = constraint(spec["Name"])
+    result = copy.deepcopy(constrained(unpinned(spec), added=[home_constraint]))
     for key in ("UpdateConfig", "RollbackConfig"):
-        if (result.get(key) or {}).get("Order") == "start-first":
+        order = (result.get(key) or {}).get("Order")
+        if order == "start-first":  # The old and the new task would both write to the data.
             result[key]["Order"] = "stop-first"
     return result
 
 
 def allowed(homes: Layout, spec: Spec) -> list[str]:
     """Return the nodes that meet the constraints which the user has given to a service."""
-    texts = set(constraints(unpinned(spec))) - {constraint(spec["Name"])}
-    return sorted({n for n, row in homes.entries if all(meets(row, text) for text in texts)})
+    user_constraints = set(constraints(unpinned(spec))) - {constraint(spec["Name"])}
+    names = set()
+    for name, row in homes.entries:
+        if all(meets(row, text) for text in user_constraints):
+            names.add(name)
+    return sorted(names)
 
 
 def candidates(
@@ -56,79 +59,116 @@ def candidates(
 ) -> list[str]:
     """Return the nodes that can run all these services now, the best one first.
 
+    Nodes with room come first, and among them those with the fewest homes.
+
     Parameters:
+        tasks: the swarm's tasks.
         planned: the nodes of homes that are not recorded yet.
     """
-    load = Counter([*planned, *(home.node for home in homes.in_use())])
-    tasks = [task for task in tasks if task["DesiredState"] == "running"]
+    home_counts = Counter(planned)
+    home_counts.update(home.node for home in homes.in_use())
+    wanted_tasks = [task for task in map(SwarmTask, tasks) if task.desired_state == "running"]
+    allowed_per_service = [allowed(homes, spec) for spec in specs]
+    nodes = {}
+    for name, row in homes.entries:
+        node = SwarmNode(row)
+        is_available = node.availability == "active" and node.state != "down"
+        suits_all_services = all(name in names for names in allowed_per_service)
+        if is_available and suits_all_services:
+            nodes[name] = node
 
-    def is_full(row: Spec) -> bool:
-        own = [task for task in tasks if task.get("NodeID") == row["ID"]]
-        templates = [*(task["Spec"] for task in own), *(spec["TaskTemplate"] for spec in specs)]
-        reserved = [(t.get("Resources") or {}).get("Reservations") or {} for t in templates]
-        size = (row.get("Description") or {}).get("Resources") or {}
-        taken = {
-            p.get("PublishedPort")
-            for t in own
-            for p in (t["Status"].get("PortStatus") or {}).get("Ports") or ()
-        }
-        ports = {
-            p.get("PublishedPort")
-            for s in specs
-            for p in (s.get("EndpointSpec") or {}).get("Ports") or ()
-        }
-        return bool(taken & ports) or any(
-            sum(entry.get(key, 0) for entry in reserved) > size.get(key, 0)
-            for key in ("NanoCPUs", "MemoryBytes")
-        )
+    def rank(name: str) -> tuple[bool, int, str]:
+        node = nodes[name]
+        its_tasks = [task for task in wanted_tasks if task.node_id == node.id]
+        is_full = _has_port_conflict(its_tasks, specs) or _lacks_resources(node, its_tasks, specs)
+        return is_full, home_counts[name], name
 
-    permitted = [allowed(homes, spec) for spec in specs]
-    rows = {
-        name: row
-        for name, row in homes.entries
-        if row["Spec"]["Availability"] == "active"
-        and row["Status"]["State"] != "down"
-        and all(name in names for names in permitted)
-    }
-    return sorted(rows, key=lambda name: (is_full(rows[name]), load[name], name))
+    return sorted(nodes, key=rank)
+
+
+def _has_port_conflict(tasks: Sequence[SwarmTask], specs: Collection[Spec]) -> bool:
+    """Return whether a node's tasks already publish a port that one of the services asks for."""
+    taken_ports = set()
+    for task in tasks:
+        for port in task.host_ports:
+            taken_ports.add(port.get("PublishedPort"))
+    for spec in specs:
+        ports = (spec.get("EndpointSpec") or {}).get("Ports") or ()
+        if any(port.get("PublishedPort") in taken_ports for port in ports):
+            return True
+    return False
+
+
+def _lacks_resources(node: SwarmNode, tasks: Sequence[SwarmTask], specs: Collection[Spec]) -> bool:
+    """Return whether a node's tasks and one task per service reserve more than the node has."""
+    templates = [task.spec for task in tasks] + [spec["TaskTemplate"] for spec in specs]
+    for resource in ("NanoCPUs", "MemoryBytes"):
+        reserved = sum(_reservations(template).get(resource, 0) for template in templates)
+        if reserved > node.resources.get(resource, 0):
+            return True
+    return False
+
+
+def _reservations(task_template: Spec) -> Mapping[str, int]:
+    resources = task_template.get("Resources") or {}
+    return resources.get("Reservations") or {}
 
 
 def pinned(spec: Mapping[str, Any], homes: Mapping[str, int], hosts: set[str]) -> dict[str, Any]:
-    """Return a service's spec that excludes all other hosts."""
-    if PIN in (spec.get("Labels") or {}):
+    """Return a service's spec that excludes all other hosts.
+
+    Swarm combines constraints with "and", so only exclusions can allow several hosts.
+
+    Parameters:
+        homes: the number of its tasks per host name.
+        hosts: the host names of all nodes.
+    """
+    if _is_pinned(spec):
         return dict(spec)
     placement = dict(spec["TaskTemplate"].get("Placement") or {})
-    constraints = placement.get("Constraints") or []
-    exclusions = [f"node.hostname!={host}" for host in sorted(hosts - set(homes)) if host]
-    added = [text for text in exclusions if text not in constraints]
+    existing = constraints(spec)
+    other_hosts = sorted(hosts - set(homes))
+    exclusions = [f"node.hostname!={host}" for host in other_hosts if host]
+    added = [text for text in exclusions if text not in existing]
     record = {"homes": dict(homes), "added": added, "limit": placement.get("MaxReplicas", 0)}
-    placement["Constraints"] = [*constraints, *added]
+    placement["Constraints"] = [*existing, *added]
     if len(homes) > 1:  # The replica of an absent node must not join another replica's volume.
         placement["MaxReplicas"] = max(homes.values())
     labels = {**(spec.get("Labels") or {}), PIN: json.dumps(record)}
-    return _with(spec, labels, placement)
+    return _with_placement(spec, labels, placement)
 
 
 def unpinned(spec: Mapping[str, Any]) -> dict[str, Any]:
     """Return a service's spec without the changes of ``pinned``."""
-    if PIN not in (spec.get("Labels") or {}):
+    if not _is_pinned(spec):
         return dict(spec)
     record = pin_of(spec)
     placement = dict(spec["TaskTemplate"].get("Placement") or {})
-    constraints = placement.get("Constraints") or []
-    placement["Constraints"] = [text for text in constraints if text not in record["added"]]
+    placement["Constraints"] = [text for text in constraints(spec) if text not in record["added"]]
     placement["MaxReplicas"] = record["limit"]
     labels = {key: text for key, text in spec["Labels"].items() if key != PIN}
-    return _with(spec, labels, placement)
+    return _with_placement(spec, labels, placement)
 
 
-def _with(spec: Mapping[str, Any], labels: object, placement: Mapping[str, Any]) -> dict[str, Any]:
+def _is_pinned(spec: Mapping[str, Any]) -> bool:
+    return PIN in (spec.get("Labels") or {})
+
+
+def _with_placement(
+    spec: Mapping[str, Any], labels: Mapping[str, str], placement: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return a spec with other labels and placement. Like the Engine, it omits empty settings."""
     settings = {key: value for key, value in placement.items() if value}
     template = {**spec["TaskTemplate"], "Placement": settings}
     return {**spec, "Labels": labels, "TaskTemplate": template}
 
 
 def pin_of(spec: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the record in a pinned service's label.
+
+    It has the number of tasks per host name (``homes``), the constraints that the pin has
+    ``added``, and the ``limit`` of replicas per node from before the pin.
+    """
     record: dict[str, Any] = json.loads(spec["Labels"][PIN])
     return record
 
@@ -138,25 +178,39 @@ def last_places(
 ) -> Counter[str]:
     """Return how many replicas of a service each host had at a moment.
 
+    A replica whose tasks are all newer counts for the host of its oldest task.
+
     Parameters:
         names: the name for each node's ID.
     """
-    places: dict[int, str] = {}
-    assigned = [task for task in service_tasks if task.get("NodeID") in names]
-    for task in sorted(assigned, key=lambda task: datetime.fromisoformat(task["CreatedAt"])):
-        slot = task.get("Slot", 0)
-        if task["DesiredState"] == "remove":  # The service was scaled down.
-            places.pop(slot, None)
-        elif slot not in places or datetime.fromisoformat(task["CreatedAt"]) <= moment:
-            places[slot] = names[task["NodeID"]]
-    return Counter(places.values())
+    tasks_on_known_nodes = [task for task in map(SwarmTask, service_tasks) if task.node_id in names]
+    host_by_slot: dict[int, str] = {}
+    for task in sorted(tasks_on_known_nodes, key=_creation_time):
+        if task.desired_state == "remove":  # The service was scaled down.
+            host_by_slot.pop(task.slot, None)
+            continue
+        is_oldest_of_slot = task.slot not in host_by_slot
+        if is_oldest_of_slot or _creation_time(task) <= moment:
+            host_by_slot[task.slot] = names[task.row["NodeID"]]
+    return Counter(host_by_slot.values())
+
+
+def _creation_time(task: SwarmTask) -> datetime:
+    return datetime.fromisoformat(task.created_at)
 
 
 def choose_homes(places: Counter[str], holders: Sequence[str]) -> Counter[str]:
-    """Return the number of tasks to start on each node that has a service's data."""
+    """Return the number of tasks to start on each node that has a service's data.
+
+    Parameters:
+        places: the number of tasks that each node had. It is empty if no task is known.
+        holders: the nodes that have the data.
+    """
     homes = Counter({name: count for name, count in places.items() if name in holders})
-    others = [name for name in holders if name not in homes]
     # The data may have been copied to other machines, or the machines renamed.
-    if 0 < len(others) <= (places.total() - homes.total() if places else 1):
-        homes.update(others)
+    other_holders = [name for name in holders if name not in homes]
+    tasks_without_data = places.total() - homes.total() if places else 1
+    # With more copies than tasks, it is unknown which copies are the right ones.
+    if len(other_holders) <= tasks_without_data:
+        homes.update(other_holders)  # Each gets one task.
     return homes

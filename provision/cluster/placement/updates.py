@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from provision.access.homes import (
-    Spec,
-)
+from provision.access.homes import Spec
 from provision.access.view import NoAnswer
 from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
@@ -25,21 +23,24 @@ def update(engine: Engine, kind: str, name: str, change: Callable[[dict[str, Any
             engine.post(f"/{kind}/{segment(row['ID'])}/update", dict(change(row["Spec"])), version)
             return
         except (NoAnswer, ModuleFailed) as error:
-            if "out of sequence" not in str(error) or elapsed >= _UPDATE_TIMEOUT:
+            was_changed_meanwhile = "out of sequence" in str(error)
+            if not was_changed_meanwhile or elapsed >= _UPDATE_TIMEOUT:
                 raise
 
 
 def amend(engine: Engine, service: str, change: Callable[[dict[str, Any]], Spec]) -> None:
     """Change a service, and also the version to which `docker service rollback` returns."""
-    for _ in range(2):
-        update(engine, "services", service, change)
+    update(engine, "services", service, change)
+    # Each update makes the current Spec the previous one.
+    update(engine, "services", service, change)
 
 
 def replace_tasks(engine: Engine, service: str) -> None:
     """Do what `docker service update --force` does."""
 
     def forced(spec: dict[str, Any]) -> dict[str, Any]:
-        spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1
+        template = spec["TaskTemplate"]
+        template["ForceUpdate"] = template.get("ForceUpdate", 0) + 1
         return spec
 
     update(engine, "services", service, forced)

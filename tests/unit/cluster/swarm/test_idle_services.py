@@ -84,5 +84,5 @@ def test_a_task_that_lost_its_label_is_replaced_unless_swarm_does_so_soon(
     tasks[-1]["Status"].update(successor)
     monkeypatch.setattr(rejoin, "replace_tasks", lambda engine, name: replaced.append(name))
     engine = SimpleNamespace(get=lambda path, *_: tasks if path == "/tasks" else service)
-    rejoin._revive(SimpleNamespace(engine=engine), "app")
+    rejoin._replace_rejected_task(SimpleNamespace(engine=engine), "app")
     assert replaced == ["app"] * is_replaced
