@@ -47,89 +47,140 @@ def carry_over(
     Raises:
         DataError: services rely on the earlier reading, in which the files are invalid.
     """
-    stack, held = with_earlier_reading(stack, running, warn)
+    stack, with_earlier = with_earlier_reading(stack, running, warn)
     services = copy.deepcopy(stack.services)
     for index, section in enumerate(stack.sections.get("services", ())):
-        spec, implied = services[index], section.raw(IMPLIED_KEY) or Implied()
-        name, old = spec["Name"], running.get(spec["Name"])
-        if old and implied.runs_once and _is_server(spec, old, implied, name in lasting):
-            _undo_restart(spec, implied)
+        spec = services[index]
+        name = spec["Name"]
+        old = running.get(name)
+        implied = section.raw(IMPLIED_KEY) or Implied()
+        if old and implied.runs_once and _relies_on_restarts(spec, old, implied, name in lasting):
+            _undo_restart_policy(spec, implied)
             warn(
                 f"service {name} keeps restarting, as it did before; to run it only once, add "
                 "`restart_policy: {condition: none}` below deploy"
             )
-        if old and is_carried_over(old) and is_carried_over(spec):
-            earlier, keys = _without_new_settings(spec, old, implied)
-            if not _replaces_tasks(earlier, old):
-                services[index] = earlier
-                if keys:
-                    warn(f"service {name} runs without its {' and '.join(keys)} {UNTIL}")
-                continue
-        spec["Labels"][LABEL] = EARLIER if name in held else READING
+        undisturbed = _keeping_tasks(spec, old, implied, warn) if old else None
+        if undisturbed:
+            services[index] = undisturbed
+        else:
+            spec["Labels"][LABEL] = EARLIER if name in with_earlier else READING
     return replace(stack, services=services)
 
 
-def _is_server(wanted: Spec, old: Spec, implied: Implied, is_lasting: bool) -> bool:
-    """Return whether a service relies on restarts, unlike a migration that Swarm repeats."""
+def _relies_on_restarts(wanted: Spec, old: Spec, implied: Implied, is_lasting: bool) -> bool:
+    """Return whether a service is a server that restarts, unlike a migration that Swarm repeats."""
+    if not _restarts(old) or is_job(old):
+        return False
     has_new_command = any(path.endswith((".Command", ".Args")) for path in differences(old, wanted))
     is_migration = implied.is_awaited and (has_new_command or not is_lasting)
-    return _restarts(old) and not (is_job(old) or is_migration)
+    return not is_migration
 
 
-def _without_new_settings(wanted: Spec, old: Spec, implied: Implied) -> tuple[Spec, list[str]]:
-    """Return a Spec without the implied settings that the running one lacks, and their names."""
-    spec, keys = copy.deepcopy(wanted), []
+def _keeping_tasks(
+    wanted: Spec, old: Spec, implied: Implied, warn: Callable[[str], None]
+) -> Spec | None:
+    """Return a Spec without the implied settings that the running one lacks, and warn of them.
+
+    Return None if all settings apply now: the service or its file has the label, or its tasks are
+    replaced for another reason.
+    """
+    if not (is_carried_over(old) and is_carried_over(wanted)):
+        return None
+    spec = copy.deepcopy(wanted)
+    _keep_aliases(spec, old)
+    postponed = []
+    if _postpone_container_name(spec, old, implied):
+        postponed.append("container_name")
+    if _postpone_shm_size(spec, old, implied):
+        postponed.append("shm_size")
+    if _postpone_restart_policy(spec, old, implied):
+        postponed.append("restart policy")
+    if _replaces_tasks(spec, old):
+        return None
+    if postponed:
+        warn(f"service {spec['Name']} runs without its {' and '.join(postponed)} {UNTIL}")
+    return spec
+
+
+def _keep_aliases(spec: Spec, old: Spec) -> None:
+    """Give a service its present aliases in the networks in which it asks for none.
+
+    The first release gave aliases to the network host, where they have no effect.
+    """
     for network in spec["TaskTemplate"]["Networks"]:
-        for present in old["TaskTemplate"].get("Networks") or ():
-            # The first release gave aliases to the network host, where they have no effect.
-            if network["Target"] == present["Target"] and "Aliases" in present:
-                network.setdefault("Aliases", present["Aliases"])
-    pairs = zip(_aliases(spec), _aliases(old), strict=False)
-    if lacking := [new for new, present in pairs if implied.alias in set(new) - set(present)]:
-        keys.append("container_name")
-        for aliases in lacking:
-            aliases.remove(implied.alias)
-    if implied.has_shm_size and all(mount["Target"] != SHARED_MEMORY for mount in _mounts(old)):
-        keys.append("shm_size")
-        _mounts(spec)[:] = [mount for mount in _mounts(spec) if mount["Target"] != SHARED_MEMORY]
-    has_policy = implied.restarts_on_failure or (implied.runs_once and is_job(spec))
-    if has_policy and _restarts(old) and not _restarts(spec):
-        keys.append("restart policy")
-        _undo_restart(spec, implied)
-    return spec, keys
+        for old_network in old["TaskTemplate"].get("Networks") or ():
+            if network["Target"] == old_network["Target"] and "Aliases" in old_network:
+                network.setdefault("Aliases", old_network["Aliases"])
 
 
-def _undo_restart(spec: Spec, implied: Implied) -> None:
+def _postpone_container_name(spec: Spec, old: Spec, implied: Implied) -> bool:
+    """Remove that alias where the running service lacks it, and return whether it does."""
+    lacking = []
+    for aliases, old_aliases in zip(_aliases(spec), _aliases(old), strict=False):
+        if implied.alias in aliases and implied.alias not in old_aliases:
+            lacking.append(aliases)
+    for aliases in lacking:
+        aliases.remove(implied.alias)
+    return bool(lacking)
+
+
+def _postpone_shm_size(spec: Spec, old: Spec, implied: Implied) -> bool:
+    """Remove the mount for that setting if the running service lacks it, and return whether so."""
+    if not implied.has_shm_size:
+        return False
+    if any(mount["Target"] == SHARED_MEMORY for mount in _mounts(old)):
+        return False
+    mounts = _mounts(spec)
+    mounts[:] = [mount for mount in mounts if mount["Target"] != SHARED_MEMORY]
+    return True
+
+
+def _postpone_restart_policy(spec: Spec, old: Spec, implied: Implied) -> bool:
+    """Remove an implied policy if the running service always restarts, and return whether so."""
+    is_implied = implied.restarts_on_failure or (implied.runs_once and is_job(spec))
+    ends_restarts = _restarts(old) and not _restarts(spec)
+    if not (is_implied and ends_restarts):
+        return False
+    _undo_restart_policy(spec, implied)
+    return True
+
+
+def _undo_restart_policy(spec: Spec, implied: Implied) -> None:
+    """Give a service only the restart and update settings that its ``deploy`` section has."""
     task = spec["TaskTemplate"]
     if implied.deploy.get("restart_policy") is None:
         task.pop("RestartPolicy", None)
     else:
         task.get("RestartPolicy", {}).pop("Condition", None)
-    if updates := implied.deploy.get("update_config"):
-        spec.setdefault("UpdateConfig", {})["FailureAction"] = (
-            updates.get("failure_action") or "pause"
-        )
+    declared_updates = implied.deploy.get("update_config")
+    if declared_updates:
+        failure_action = declared_updates.get("failure_action") or "pause"
+        spec.setdefault("UpdateConfig", {})["FailureAction"] = failure_action
     else:
         spec.pop("UpdateConfig", None)
 
 
 def _replaces_tasks(wanted: Spec, old: Spec) -> bool:
-    wanted, old = copy.deepcopy(wanted), copy.deepcopy(old)
+    """Return whether two Specs differ in their tasks, other than in where those run."""
+    wanted = copy.deepcopy(wanted)
+    old = copy.deepcopy(old)
     keep_earlier_sources(old, wanted)
-    for title in ("Secret", "Config"):  # The wanted ones have only their names yet.
-        for reference in old["TaskTemplate"]["ContainerSpec"].get(f"{title}s") or ():
-            reference.pop(f"{title}ID", None)
-    return any(
-        path.startswith("TaskTemplate.") and not path.startswith("TaskTemplate.Placement.")
-        for path in differences(old, wanted)
-    )
+    for kind in ("Secret", "Config"):  # The wanted ones have only their names yet.
+        for reference in old["TaskTemplate"]["ContainerSpec"].get(f"{kind}s") or ():
+            reference.pop(f"{kind}ID", None)
+    task_paths = [path for path in differences(old, wanted) if path.startswith("TaskTemplate.")]
+    return any(not path.startswith("TaskTemplate.Placement.") for path in task_paths)
 
 
 def _restarts(spec: Spec) -> bool:
-    return (spec["TaskTemplate"].get("RestartPolicy") or {}).get("Condition") in (None, "any")
+    """Return whether Swarm restarts a service's tasks however they end, which is its default."""
+    policy = spec["TaskTemplate"].get("RestartPolicy") or {}
+    return policy.get("Condition") in (None, "any")
 
 
 def _aliases(spec: Spec) -> list[list[str]]:
+    """Return the Spec's own list of aliases for each network, sorted by the networks' names."""
     networks = sorted(spec["TaskTemplate"].get("Networks") or (), key=lambda row: row["Target"])
     return [network.get("Aliases") or [] for network in networks]
 

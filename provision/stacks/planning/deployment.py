@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import copy
+from collections.abc import Collection
 from dataclasses import replace
 
 from provision.access.homes import replicas
 from provision.agent.docker.service_state import is_server
 from provision.agent.docker.stack_specs import keep_earlier_sources
-from provision.compose.conflicts import check_stack
+from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
 from provision.stacks.planning import objects, volumes
@@ -34,121 +35,202 @@ def plan_deployment(snapshot: Snapshot, request: Request) -> Plan:
         UsageError: the deployment could lose data.
         TaskFailed: an existing object cannot change as the files want.
     """
-    plan, options, mistakes = Plan(snapshot, can_roll_back=True), request.options, Mistakes()
+    plan = Plan(snapshot, can_roll_back=True)
+    mistakes = Mistakes()
+    # The planner runs again after each round of questions, so it must not change the request.
     stack = replace(request.stack, **copy.deepcopy(request.stack.data()))
-    images, paths = Images(plan, request), Mounts(plan, request, stack)
+    images = Images(plan, request)
+    mounted_paths = Mounts(plan, request, stack)
     with mistakes.collect():
-        paths.resolve()
-    images.choose(stack.services)
-    bare = [spec["Name"] for spec in stack.services if not container(spec).get("Args")]
-    for spec in (s for s in stack.services if s["Name"] in bare and s["Name"] in snapshot.running):
-        images.add_command(spec, pulls=False)
+        mounted_paths.resolve()
+
+    without_command = [spec["Name"] for spec in stack.services if not container(spec).get("Args")]
+    _choose_images(snapshot, stack, images, without_command)
     declared = _carried_over(plan, stack)
     stack = fit(declared, snapshot, plan.warn)
-    replaced = [spec for spec in stack.services if _gets_new_tasks(snapshot, spec)]
-    images.pin(replaced)
-    for spec in (spec for spec in replaced if spec["Name"] in bare):
-        images.add_command(spec, pulls=True)
+    _pin_images(snapshot, stack, images, without_command)
 
-    names = [spec["Name"] for spec in stack.services]
-    absent = [name for name in snapshot.running if name not in names]
-    rollout = Rollout(
-        plan, replace(request, stack=stack), images, absent if options.prune else [], stack.inactive
-    )
+    absent = [name for name in snapshot.running if name not in _service_names(stack)]
+    pruned = absent if request.options.prune else []
+    rollout = Rollout(plan, replace(request, stack=stack), images, pruned, stack.inactive)
     with mistakes.collect():
-        staying = [r for r in snapshot.objects.services if r["Spec"]["Name"] not in rollout.leaving]
-        check_stack(declared, replace(snapshot.objects, services=staying))
+        check_stack(declared, _objects_without(snapshot, rollout.leaving))
     mistakes.raise_all()
-    if orphans := [name for name in absent if name not in (*rollout.leaving, *stack.inactive)]:
+    orphans = [name for name in absent if name not in (*rollout.leaving, *stack.inactive)]
+    if orphans:
         plan.say(f"note: the files lack {', '.join(orphans)}, which only --prune removes")
 
-    steps = rollout.steps(paths.seeds, is_unproven=not snapshot.releases.is_settled)
+    steps = rollout.steps(mounted_paths.seeds, is_unproven=not snapshot.releases.is_settled)
     if plan.questions:
         return plan
-    if any(step.effects() for step in steps):
-        plan.steps += [RecordFirst(snapshot.running)] * _lacks_first_release(plan, request)
-        plan.steps += [Amend({}, _late_jobs(snapshot)), Select(None, False)]
-    elif not (options.detach or all(snapshot.health(name).is_healthy for name in names)):
-        plan.steps.append(Select(None, False))
-    plan.steps += [*steps, *_note_volumes(plan, stack, images)]
-    if not options.detach:
-        once = [
-            s["Name"]
-            for s in stack.services
-            if _runs_once(s) and s["Name"] not in _late_jobs(snapshot)
-        ]
-        plan.steps.append(Record(names, stack.dependencies, once))
+    has_changes = any(step.effects() for step in steps)
+    plan.steps += _update_releases_first(snapshot, request, stack, has_changes=has_changes)
+    plan.steps += steps
+    plan.steps += _note_volumes(plan, stack, images)
+    if not request.options.detach:
+        plan.steps.append(_record_release(snapshot, stack))
     plan.steps.append(objects.expiry(snapshot, stack))
     return plan
 
 
+def _service_names(stack: Stack) -> list[str]:
+    return [spec["Name"] for spec in stack.services]
+
+
+def _objects_without(snapshot: Snapshot, services: Collection[str]) -> SwarmObjects:
+    """Return the swarm's objects without some services, whose names and ports become free."""
+    staying = [row for row in snapshot.objects.services if row["Spec"]["Name"] not in services]
+    return replace(snapshot.objects, services=staying)
+
+
+def _choose_images(
+    snapshot: Snapshot, stack: Stack, images: Images, without_command: Collection[str]
+) -> None:
+    """Give the services the images and commands with which they are compared to what runs."""
+    images.choose(stack.services)
+    for spec in stack.services:
+        if spec["Name"] in without_command and spec["Name"] in snapshot.running:
+            images.add_command(spec, pulls=False)
+
+
+def _pin_images(
+    snapshot: Snapshot, stack: Stack, images: Images, without_command: Collection[str]
+) -> None:
+    """Give the services that get new tasks their exact images, and those images' commands."""
+    with_new_tasks = [spec for spec in stack.services if _gets_new_tasks(snapshot, spec)]
+    images.pin(with_new_tasks)
+    for spec in with_new_tasks:
+        if spec["Name"] in without_command:
+            images.add_command(spec, pulls=True)
+
+
 def _carried_over(plan: Plan, stack: Stack) -> Stack:
     """Return the stack with what its running services keep."""
-    snapshot, lasting = plan.snapshot, []
+    snapshot = plan.snapshot
+    long_running = []
     for spec in stack.services:
-        name, old = spec["Name"], snapshot.running.get(spec["Name"])
+        name = spec["Name"]
+        old = snapshot.running.get(name)
         for warning in keep_earlier_sources(old or {}, spec):
             plan.warn(f"service {name} {warning}")
         if old:
             volumes.inherit(spec, old)
         states = {task["Status"]["State"] for task in snapshot.tasks_of(name)}
-        lasting += [name] * ("running" in states and "complete" not in states)
-    return carry_over(stack, snapshot.live, lasting, plan.warn)
+        if "running" in states and "complete" not in states:
+            long_running.append(name)
+    return carry_over(stack, snapshot.live, long_running, plan.warn)
 
 
 def _gets_new_tasks(snapshot: Snapshot, spec: Row) -> bool:
     """Return whether a service's tasks are replaced, or have never worked in this version."""
-    name, good = spec["Name"], snapshot.releases.current
-    if name not in snapshot.live or replaces_tasks(changes(snapshot.live[name], spec)):
+    name = spec["Name"]
+    if name not in snapshot.live:
         return True
-    is_proven = good and name in good.services and name not in good.differing(snapshot.live)
-    health = snapshot.health(name)
-    has_failed = any(
-        t["Status"]["State"] in ("failed", "rejected") for t in (*health.failed, *health.dead)
-    )
-    return has_failed and not is_proven
-
-
-def _lacks_first_release(plan: Plan, request: Request) -> bool:
-    """Return whether the stack works without a release, so that there would be no way back."""
-    snapshot = plan.snapshot
-    if snapshot.releases.current or request.options.detach or not snapshot.running:
+    if replaces_tasks(changes(snapshot.live[name], spec)):
+        return True
+    if _runs_as_released(snapshot, name):
         return False
-    # A deployment that ended while it waited for a dependency has left only a part of the stack.
-    is_partial = any(
-        condition != "started"
-        and other in snapshot.running
-        and not is_carried_over(snapshot.running[other])
-        for name, needs in request.stack.dependencies.items()
-        for other, condition in needs.items()
-        if name not in snapshot.running
-    )
-    return not is_partial and all(snapshot.health(name).is_healthy for name in snapshot.running)
+    health = snapshot.health(name)
+    states = {task["Status"]["State"] for task in (*health.failed, *health.dead)}
+    return "failed" in states or "rejected" in states
+
+
+def _runs_as_released(snapshot: Snapshot, name: str) -> bool:
+    """Return whether a service has the Spec of the current release, which was seen to work."""
+    release = snapshot.releases.current
+    if release is None or name not in release.services:
+        return False
+    return name not in release.differing(snapshot.live)
+
+
+def _update_releases_first(
+    snapshot: Snapshot, request: Request, stack: Stack, *, has_changes: bool
+) -> list[Step]:
+    """Return the steps that come first, so that a rollback after a failure finds its release."""
+    mark_as_not_running = Select(number=None, is_running=False)
+    if has_changes:
+        steps: list[Step] = []
+        if _lacks_first_release(snapshot, request):
+            steps.append(RecordFirst(snapshot.running))
+        steps.append(Amend(images={}, jobs=_late_jobs(snapshot)))
+        steps.append(mark_as_not_running)
+        return steps
+    if request.options.detach:
+        return []
+    if all(snapshot.health(name).is_healthy for name in _service_names(stack)):
+        return []
+    return [mark_as_not_running]
+
+
+def _lacks_first_release(snapshot: Snapshot, request: Request) -> bool:
+    """Return whether the stack works without a release, so that there would be no way back."""
+    if snapshot.releases.current or request.options.detach:
+        return False
+    if not snapshot.running or _is_partly_deployed(snapshot, request.stack):
+        return False
+    return all(snapshot.health(name).is_healthy for name in snapshot.running)
+
+
+def _is_partly_deployed(snapshot: Snapshot, stack: Stack) -> bool:
+    """Return whether an earlier deployment has ended while it waited for a dependency.
+
+    That shows in a service that does not exist, while one that it waits for was deployed.
+    """
+    for name, conditions in stack.dependencies.items():
+        if name in snapshot.running:
+            continue
+        awaited = [other for other in conditions if conditions[other] != "started"]
+        for other in awaited:
+            if other in snapshot.running and not is_carried_over(snapshot.running[other]):
+                return True
+    return False
 
 
 def _late_jobs(snapshot: Snapshot) -> list[str]:
     """Return the services of the current release that finished only after its deployment."""
-    if (release := snapshot.releases.current) is None:
+    release = snapshot.releases.current
+    if release is None:
         return []
-    others = {*release.jobs, *release.differing(snapshot.live)}
-    return [n for n in release.services if n not in others and snapshot.health(n).is_done]
+    differing = release.differing(snapshot.live)
+    late_jobs = []
+    for name in release.services:
+        if name in release.jobs or name in differing:
+            continue
+        if snapshot.health(name).is_done:
+            late_jobs.append(name)
+    return late_jobs
+
+
+def _record_release(snapshot: Snapshot, stack: Stack) -> Record:
+    """Return the step that records the stack as a release, once it is seen to work."""
+    late_jobs = _late_jobs(snapshot)
+    run_once = [spec["Name"] for spec in stack.services if _runs_once(spec)]
+    may_be_unfinished = [name for name in run_once if name not in late_jobs]
+    return Record(_service_names(stack), stack.dependencies, once=may_be_unfinished)
 
 
 def _runs_once(spec: Row) -> bool:
-    is_once = spec["TaskTemplate"].get("RestartPolicy", {}).get("Condition") == "none"
-    return is_once and bool(replicas(spec)) and not is_server(spec)
+    """Return whether a service has replicas that never restart, and is no server."""
+    never_restarts = spec["TaskTemplate"].get("RestartPolicy", {}).get("Condition") == "none"
+    return never_restarts and bool(replicas(spec)) and not is_server(spec)
 
 
 def _note_volumes(plan: Plan, stack: Stack, images: Images) -> list[Step]:
-    """Name the ``VOLUME``s that are not kept, until a service was deployed with that image."""
-    unmounted, unknown = {}, []
+    """Name the ``VOLUME``s that are not kept, until a service was deployed with that image.
+
+    For images that no node has yet, return the step that does so once the tasks have started.
+    """
+    unmounted = {}
+    with_unknown_image = []
     for spec in stack.services:
         old = plan.snapshot.running.get(spec["Name"])
-        if old and written_name(old) == written_name(spec) and not is_carried_over(old):
+        was_noted = old and written_name(old) == written_name(spec) and not is_carried_over(old)
+        if was_noted:
             continue
-        if image := images.details(spec, pulls=False):
+        image = images.details(spec, pulls=False)
+        if image:
             unmounted[spec["Name"]] = [path for path in image.volumes if path not in mounts(spec)]
         else:
-            unknown.append(spec)
+            with_unknown_image.append(spec)
     plan.say(unmounted_note(unmounted))
-    return [NoteVolumes(unknown)] if unknown else []
+    return [NoteVolumes(with_unknown_image)] if with_unknown_image else []

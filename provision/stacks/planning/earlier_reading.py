@@ -1,236 +1,313 @@
 """Keep what a running stack has from the way that releases up to 0.5.0 chose and merged its files.
 
-This is the first step of ``carry_over``. A setting is disputed if the readings give it different
-values. It follows the earlier reading, unless the service already has today's value.
+This is the first step of ``carry_over``. A setting is *disputed* if the readings give it different
+values. It follows the earlier reading, unless the service already has today's value. A service has
+*adopted* today's reading once it has the label for that. The section "Stacks that run with the
+earlier reading" of docs/reference/compose.md has the rules for users.
 """
 
 from __future__ import annotations
 
-import copy
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import replace
-from itertools import chain, repeat
-from pathlib import PurePosixPath
-from typing import Any
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
 
-from provision.agent.docker.stack_specs import IMAGE_LABEL, differences
+from provision.agent.docker.stack_specs import IMAGE_LABEL
 from provision.compose.section import Section
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location
+from provision.stacks.planning.spec_settings import (
+    CONTAINER,
+    Key,
+    Settings,
+    agree,
+    describe,
+    is_mounted_within,
+    list_of,
+    settings_of,
+    spec_of,
+)
 
-LABEL, EARLIER, READING = "provision.compose", "1", "2"
-"""The label of a service that ignores no setting, and its values for the two readings."""
+LABEL = "provision.compose"
+"""The label of a service that ignores no setting."""
+EARLIER = "1"
+"""Its value for the earlier reading."""
+READING = "2"
+"""Its value for today's reading."""
 
 Spec = dict[str, Any]
-_Key = tuple[str, ...]
-_Settings = dict[_Key, Any]
 
 _ADOPT = f"add `x-provision: {{compose: {READING}}}` at the top level of the Compose file"
-_CONTAINER = ("TaskTemplate", "ContainerSpec")
-_IMAGE, _COMMAND, _ARGS = ((*_CONTAINER, field) for field in ("Image", "Command", "Args"))
-_FILES = ("Mounts", "Secrets", "Configs")
-_LISTS: dict[str, Callable[[Any], str]] = {
-    "Env": lambda entry: entry.partition("=")[0],
-    "Mounts": lambda entry: str(PurePosixPath(entry["Target"])),
-    "Secrets": lambda entry: entry["File"]["Name"],
-    "Configs": lambda entry: str(PurePosixPath("/", entry.get("File", {}).get("Name", ""))),
-}
-"""The lists in which each entry is a setting, and how to name it."""
-_WORDS = {
-    "Args": "command", "Command": "entrypoint", "Configs": "config", "Dir": "working_dir",
-    "DNSConfig": "dns", "Env": "variable", "Hosts": "extra_hosts", "Labels": "label",
-    "LogDriver": "logging", "Mode": "mode or replicas", "Mounts": "mount", "Secrets": "secret",
-}  # fmt: skip
+_IMAGE = (*CONTAINER, "Image")
+_ENTRYPOINT = (*CONTAINER, "Command")
+_COMMAND = (*CONTAINER, "Args")
+
+
+@dataclass(frozen=True, slots=True)
+class _Services:
+    """A stack's services by name: in the swarm, and in the two readings of its files.
+
+    Parameters:
+        adopted: those with the label for today's reading, in the swarm or in the files.
+    """
+
+    running: Mapping[str, Spec]
+    earlier: Mapping[str, Spec]
+    current: Mapping[str, Spec]
+    adopted: set[str]
+
+
+@dataclass(frozen=True, slots=True)
+class _Versions:
+    """The settings of one service.
+
+    Parameters:
+        wanted: today's reading, with the mounts and the image that the plan has prepared for it.
+    """
+
+    wanted: Settings
+    running: Settings
+    earlier: Settings
+    current: Settings
+
+
+class _Object(NamedTuple):
+    """A network, a secret or a config. ``kind`` is the plural, as in a Compose file."""
+
+    kind: str
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class _Definition:
+    """An object's entry in a stack, and the section of the Compose file that declares it."""
+
+    entry: Spec
+    section: Section
 
 
 def with_earlier_reading(
     stack: Stack, running: Mapping[str, Spec], warn: Callable[[str], None]
 ) -> tuple[Stack, Collection[str]]:
-    """Return the stack with what it keeps, and the services that stay with the earlier reading."""
-    if not (readings := stack.readings):
+    """Return the stack with what it keeps, and the services that stay with the earlier reading.
+
+    Raises:
+        DataError: services rely on the earlier reading, in which the files are invalid.
+    """
+    readings = stack.readings
+    if not readings:
         return stack, ()
-    wanted, earlier = _by_name(stack), readings.earlier
-    adopted = {s["Name"] for s in (*stack.services, *running.values()) if _label(s) == READING}
+    labeled = [*stack.services, *running.values()]
+    adopted = {spec["Name"] for spec in labeled if _label(spec) == READING}
+    earlier = readings.earlier
     if isinstance(earlier, DataError):
-        if (running.keys() & wanted.keys()) - adopted:
-            raise DataError(
-                f"stack {stack.name} may rely on an earlier reading of its files, in which "
-                f"{earlier.message}",
-                at=earlier.at,
-                hint=f"correct that, or to read them as `docker compose` does, {_ADOPT}",
-            )
-        return stack, ()
-    before, now = _by_name(earlier), _by_name(readings.current)
-    new = (before.keys() & now.keys()) - running.keys() - adopted
-    for name in sorted(new) if running.keys() - adopted else ():  # It may have been renamed.
-        if keys := _disputed(_settings(before[name]), _settings(now[name])):
-            what = stack.confidential.hide(", ".join(_describe(keys)), parts=True)
-            warn(
-                f"service {name} is new, so it gets its {what} as `docker compose` reads the "
-                "files, and not as earlier releases did"
-            )
-    held = sorted((running.keys() & before.keys()) - adopted)
-    if not held or _runs_current(held, running, before, now):
+        _refuse_invalid_reading(stack, running.keys() - adopted, earlier)
         return stack, ()
 
-    notes, origins = [], dict.fromkeys(wanted, stack)
-    for name in held:
-        today = now.get(name, {"Name": name})
-        spec, kept = _keep(wanted.get(name, today), running[name], before[name], today)
-        if _waits(earlier, name) != _waits(readings.current, name):
-            kept.append("depends_on")
-        if kept:
-            wanted[name], origins[name] = spec, earlier
-            what = f"keeps its {', '.join(kept)}" if name in now else "stays in the stack"
-            notes.append(f"service {name} {what}")
-    for name in sorted(now.keys() - before.keys() - running.keys() - adopted):
-        del wanted[name]
+    services = _Services(running, _by_name(earlier), _by_name(readings.current), adopted)
+    _warn_of_new_services(stack, services, warn)
+    not_adopted = sorted((running.keys() & services.earlier.keys()) - adopted)
+    if not not_adopted or _runs_current_reading(services, not_adopted):
+        return stack, ()
+
+    specs = _by_name(stack)
+    origins = dict.fromkeys(specs, stack)
+    notes = []
+    for name in not_adopted:
+        versions = _versions(name, specs, services)
+        kept_keys, kept_values = _kept_settings(versions)
+        kept_names = describe(kept_keys)
+        if _awaited(earlier, name) != _awaited(readings.current, name):
+            kept_names.append("depends_on")
+        if not kept_names:
+            continue
+        specs[name] = spec_of(versions.wanted | kept_values)
+        origins[name] = earlier
+        if name in services.current:
+            notes.append(f"service {name} keeps its {', '.join(kept_names)}")
+        else:
+            notes.append(f"service {name} stays in the stack")
+    for name in _added_by_current_reading(services):
+        del specs[name]
         notes.append(f"service {name} is left out")
-    disputed = _disputed_objects(earlier, readings.current)
-    notes += [f"{kind[:-1]} {name} keeps its definition" for kind, name in disputed]
+    disputed_objects = _disputed_objects(earlier, readings.current)
+    for kind, name in disputed_objects:
+        notes.append(f"{kind.removesuffix('s')} {name} keeps its definition")
     if not notes:
         return stack, ()
 
-    files = ", ".join(readings.earlier_files) or "the files"
-    notes = [
+    for warning in _warnings(notes, services, readings.earlier_files):
+        warn(stack.confidential.hide(warning, parts=True))
+    stack = _with_services(stack, specs, origins)
+    return _with_objects(stack, earlier, disputed_objects), not_adopted
+
+
+def _refuse_invalid_reading(stack: Stack, not_adopted: Collection[str], error: DataError) -> None:
+    """Raise DataError if a wanted service runs, and has not adopted today's reading."""
+    if any(spec["Name"] in not_adopted for spec in stack.services):
+        raise DataError(
+            f"stack {stack.name} may rely on an earlier reading of its files, in which "
+            f"{error.message}",
+            at=error.at,
+            hint=f"correct that, or to read them as `docker compose` does, {_ADOPT}",
+        )
+
+
+def _warn_of_new_services(stack: Stack, services: _Services, warn: Callable[[str], None]) -> None:
+    """Warn of the disputed settings of new services, because these may be renamed old ones."""
+    if services.running.keys() <= services.adopted:  # Nothing runs with the earlier reading.
+        return
+    in_both_readings = services.earlier.keys() & services.current.keys()
+    for name in sorted(in_both_readings - services.running.keys() - services.adopted):
+        keys = _disputed(settings_of(services.earlier[name]), settings_of(services.current[name]))
+        if keys:
+            setting_names = stack.confidential.hide(", ".join(describe(keys)), parts=True)
+            warn(
+                f"service {name} is new, so it gets its {setting_names} as `docker compose` reads "
+                "the files, and not as earlier releases did"
+            )
+
+
+def _added_by_current_reading(services: _Services) -> list[str]:
+    """Return the services that only today's reading has, and that neither run nor adopt it."""
+    only_current = services.current.keys() - services.earlier.keys()
+    return sorted(only_current - services.running.keys() - services.adopted)
+
+
+def _warnings(notes: list[str], services: _Services, earlier_files: Iterable[str]) -> list[str]:
+    """Return the notes with their advice, and a line per service that is not created."""
+    files = ", ".join(earlier_files) or "the files"
+    warnings = [
         f"{note}, as earlier releases read {files}; to get what `docker compose` reads, {_ADOPT}"
         for note in notes
     ]
-    notes += [
-        f"service {name} is not created; to deploy {files}, use -c and --env-file"
-        for name in sorted(before.keys() - now.keys() - running.keys())
-    ]
-    for note in notes:
-        warn(stack.confidential.hide(note, parts=True))
-    return _with_objects(_with_services(stack, wanted, origins), earlier, disputed), held
+    only_earlier = services.earlier.keys() - services.current.keys()
+    for name in sorted(only_earlier - services.running.keys()):
+        warnings.append(f"service {name} is not created; to deploy {files}, use -c and --env-file")
+    return warnings
 
 
-def _runs_current(
-    names: Iterable[str],
-    running: Mapping[str, Spec],
-    before: Mapping[str, Spec],
-    now: Mapping[str, Spec],
-) -> bool:
-    """Return whether all signs say that today's reading was deployed, as it can be with -c."""
-    has_sign = bool(running.keys() & (now.keys() - before.keys()))
+def _runs_current_reading(services: _Services, names: Iterable[str]) -> bool:
+    """Return whether today's reading was deployed, as it can be with -c.
+
+    That needs one sign for it, and none of these running services may contradict it.
+    """
+    only_current = services.current.keys() - services.earlier.keys()
+    has_sign = any(name in services.running for name in only_current)
     for name in names:
-        if name not in now or _label(running[name]) == EARLIER:
+        if name not in services.current or _label(services.running[name]) == EARLIER:
             return False
-        old, earlier, current = (_settings(specs[name]) for specs in (running, before, now))
-        for key in _disputed(earlier, current):
-            # A mounted file may have become a config.
-            is_copied = (
-                _list_of(key) == "Mounts"
-                and key not in current
-                and any(_is_below(k, key[-1]) for k in old)
-            )
-            if is_copied or not _agree(old, current, [key]):
+        running = settings_of(services.running[name])
+        current = settings_of(services.current[name])
+        for key in _disputed(settings_of(services.earlier[name]), current):
+            if _has_mount_that_current_lacks(key, running, current):
                 return False
-            has_sign |= key in current
+            if not agree(running, current, [key]):
+                return False
+            if key in current:  # A setting that both merely lack is no sign.
+                has_sign = True
     return has_sign
 
 
-def _keep(wanted: Spec, running: Spec, before: Spec, now: Spec) -> tuple[Spec, list[str]]:
-    """Return the wanted Spec with the disputed settings that it keeps, and their names."""
-    settings, old, earlier, current = map(_settings, (wanted, running, before, now))
-    prepared, kept = dict(settings), []
-    for key in _disputed(earlier, current):
-        keys, origin = [key], earlier
-        # Mounts and images were prepared for today's reading only, so the running ones stand in.
-        if _list_of(key) == "Mounts":
-            declared = (earlier.keys() | current.keys()) - {key}
-            keys = [k for k in {**prepared, **old} if k not in declared and _is_below(k, key[-1])]
-            origin = old
-        elif key == _IMAGE:
-            keys.append(("Labels", IMAGE_LABEL))
-            versions = rf"{re.escape(earlier[key])}(:latest)?(-[0-9a-f]{{12}})?(@.+)?"
-            origin = old if re.fullmatch(versions, old[key]) else earlier
-        elif key == _COMMAND and _ARGS not in current:
-            keys.append(_ARGS)  # An empty entrypoint is given the image's command.
-        if _IMAGE in current and _agree(old, prepared, keys):
-            continue
-        kept.append(key)
-        settings.update({k: origin.get(k) for k in keys})
-    return _spec(settings), _describe(kept)
+def _has_mount_that_current_lacks(key: Key, running: Settings, current: Settings) -> bool:
+    """Return whether a mount of only the earlier reading runs, perhaps as configs or secrets."""
+    if list_of(key) != "Mounts" or key in current:
+        return False
+    target = key[-1]
+    return any(is_mounted_within(running_key, target) for running_key in running)
 
 
-def _disputed(earlier: _Settings, current: _Settings) -> list[_Key]:
+def _versions(name: str, wanted: Mapping[str, Spec], services: _Services) -> _Versions:
+    """Return a running service's settings. If today's reading lacks it, that has only its name."""
+    current = services.current.get(name, {"Name": name})
+    return _Versions(
+        wanted=settings_of(wanted.get(name, current)),
+        running=settings_of(services.running[name]),
+        earlier=settings_of(services.earlier[name]),
+        current=settings_of(current),
+    )
+
+
+def _kept_settings(versions: _Versions) -> tuple[list[Key], Settings]:
+    """Return the disputed settings that a service keeps, and the values that replace today's."""
+    is_in_current_reading = _IMAGE in versions.current  # Every service has an image.
+    kept_keys = []
+    kept_values: Settings = {}
+    for key in _disputed(versions.earlier, versions.current):
+        linked_keys = _linked_keys(key, versions)
+        if is_in_current_reading and agree(versions.running, versions.wanted, linked_keys):
+            continue  # It already has today's value.
+        kept_keys.append(key)
+        origin = versions.running if _stays_as_it_runs(key, versions) else versions.earlier
+        for linked_key in linked_keys:
+            kept_values[linked_key] = origin.get(linked_key)
+    return kept_keys, kept_values
+
+
+def _linked_keys(key: Key, versions: _Versions) -> list[Key]:
+    """Return the settings that stand for a disputed one in a Spec that is ready to deploy."""
+    if list_of(key) == "Mounts":
+        # The mount may have become configs and secrets, which neither reading declares.
+        target = key[-1]
+        declared_separately = (versions.earlier.keys() | versions.current.keys()) - {key}
+        deployed_keys = versions.wanted | versions.running
+        within = [other for other in deployed_keys if is_mounted_within(other, target)]
+        return [other for other in within if other not in declared_separately]
+    if key == _IMAGE:
+        return [key, ("Labels", IMAGE_LABEL)]
+    if key == _ENTRYPOINT and _COMMAND not in versions.current:
+        return [key, _COMMAND]  # An empty entrypoint is given the image's command.
+    return [key]
+
+
+def _stays_as_it_runs(key: Key, versions: _Versions) -> bool:
+    """Return whether a kept setting has the running value instead of the earlier reading's.
+
+    Mounts and images were prepared for today's reading only, so the running ones stand in.
+    """
+    if list_of(key) == "Mounts":
+        return True
+    if key != _IMAGE:
+        return False
+    # The running image has to be the earlier reading's, perhaps with a build's tag or a digest.
+    pattern = rf"{re.escape(versions.earlier[key])}(:latest)?(-[0-9a-f]{{12}})?(@.+)?"
+    return bool(re.fullmatch(pattern, versions.running[key]))
+
+
+def _disputed(earlier: Settings, current: Settings) -> list[Key]:
+    """Return the settings in which the readings differ, apart from provision's own labels."""
     keys = (earlier.keys() | current.keys()) - {("Labels", IMAGE_LABEL), ("Labels", LABEL)}
     return sorted(key for key in keys if earlier.get(key) != current.get(key))
 
 
-def _disputed_objects(earlier: Stack, current: Stack) -> list[_Key]:
-    return [
-        (kind, old["name"])
-        for kind in ("networks", "secrets", "configs")
-        for old in earlier.data()[kind]
-        if any(new["name"] == old["name"] and new != old for new in current.data()[kind])
-    ]
-
-
-def _agree(old: _Settings, new: _Settings, keys: Iterable[_Key]) -> bool:
-    """Return whether some settings are the same, apart from the Engine's defaults."""
-    return not differences(_spec(old), _spec(old | {key: new.get(key) for key in keys}))
-
-
-def _settings(data: Mapping[str, Any], place: _Key = ()) -> _Settings:
-    """Return the settings of a Spec by their paths."""
-    settings: _Settings = {}
-    for field, value in data.items():
-        key = (*place, field)
-        if place == _CONTAINER and field in _LISTS:
-            for entry in copy.deepcopy(value or ()):
-                if field in ("Secrets", "Configs"):
-                    entry.pop(f"{field[:-1]}ID", None)
-                settings[(*key, _LISTS[field](entry))] = entry
-        elif isinstance(value, dict) and field not in ("Mode", "LogDriver"):
-            settings |= _settings(value, key)
-        else:
-            settings[key] = copy.deepcopy(value)
-    return settings
-
-
-def _spec(settings: _Settings) -> Spec:
-    spec: Spec = {}
-    for key in sorted(key for key, value in settings.items() if value is not None):
-        parent, field = spec, _list_of(key)
-        for name in _CONTAINER if field else key[:-1]:
-            parent = parent.setdefault(name, {})
-        if field:
-            parent.setdefault(field, []).append(settings[key])
-        else:
-            parent[key[-1]] = settings[key]
-    return spec
-
-
-def _list_of(key: _Key) -> str | None:
-    return key[2] if key[:2] == _CONTAINER and key[2] in _LISTS else None
-
-
-def _is_below(key: _Key, target: str) -> bool:
-    return _list_of(key) in _FILES and PurePosixPath(key[-1]).is_relative_to(target)
-
-
-def _describe(keys: Iterable[_Key]) -> list[str]:
-    """Return the names of settings, without their values."""
-    names = []
-    for key in keys:
-        field = next(name for name in key if name not in (*_CONTAINER, "EndpointSpec"))
-        word = _WORDS.get(field) or re.sub(r"(?<=[a-z])(?=[A-Z])", "_", field).lower()
-        names.append(f"{word} {key[-1]}" if field in (*_LISTS, "Labels") else word)
-    return list(dict.fromkeys(names))
+def _disputed_objects(earlier: Stack, current: Stack) -> list[_Object]:
+    """Return the objects that both readings have, with different definitions."""
+    disputed = []
+    for kind in ("networks", "secrets", "configs"):
+        for old in earlier.data()[kind]:
+            namesakes = [new for new in current.data()[kind] if new["name"] == old["name"]]
+            if any(new != old for new in namesakes):
+                disputed.append(_Object(kind, old["name"]))
+    return disputed
 
 
 def _with_services(stack: Stack, specs: Mapping[str, Spec], origins: Mapping[str, Stack]) -> Stack:
-    """Return the stack with these services, each with the declaration of its reading."""
-    sections, dependencies = [], {}
+    """Return the stack with these services, each with the declaration of its reading.
+
+    Parameters:
+        origins: by service, the stack in the reading that the service follows.
+    """
+    sections = []
+    dependencies = {}
     for name in specs:
         origin = origins[name]
-        sections.append(origin.sections["services"][list(_by_name(origin)).index(name)])
-        needs = origin.dependencies.get(name, {})
-        if present := {other: needs[other] for other in needs if other in specs}:
-            dependencies[name] = present
+        position = list(_by_name(origin)).index(name)
+        sections.append(origin.sections["services"][position])
+        declared = origin.dependencies.get(name, {})
+        conditions = {other: declared[other] for other in declared if other in specs}
+        if conditions:
+            dependencies[name] = conditions
     return replace(
         stack,
         services=list(specs.values()),
@@ -239,34 +316,61 @@ def _with_services(stack: Stack, specs: Mapping[str, Spec], origins: Mapping[str
     )
 
 
-def _with_objects(stack: Stack, earlier: Stack, disputed: Collection[_Key]) -> Stack:
-    """Return the stack with the networks, secrets and configs that its services now use."""
-    tasks = [spec["TaskTemplate"] for spec in stack.services]
-    used = {"networks": {network["Target"] for task in tasks for network in task["Networks"]}}
-    for title in ("Secret", "Config"):
-        references = (entry for t in tasks for entry in t["ContainerSpec"].get(f"{title}s", ()))
-        kind = f"{title.lower()}s"
-        used[kind] = {entry[f"{title}Name"] for entry in references}
-        used[kind] |= {entry["name"] for entry in earlier.data()[kind]}
+def _with_objects(stack: Stack, earlier: Stack, disputed: Collection[_Object]) -> Stack:
+    """Return the stack with the networks, secrets and configs that its services now use.
+
+    Each has the definition of today's reading, unless it is disputed or only the earlier has it.
+    """
     objects: dict[str, Any] = {}
     sections = dict(stack.sections)
-    for kind, names in used.items():
+    for kind, names in _needed_objects(stack, earlier).items():
         undeclared = Section(None, kind, Location(stack.name))
-        # The copies of mounted files that only a running service has are in the swarm already.
-        chosen = {name: ({"name": name}, undeclared) for name in sorted(names)}
-        for origin in (earlier, stack):
-            declarations = chain(origin.sections[kind], repeat(undeclared))
-            for entry, section in zip(origin.data()[kind], declarations, strict=False):
-                name = entry["name"]
-                if name in names and (origin is earlier or (kind, name) not in disputed):
-                    chosen[name] = entry, section
-        objects[kind] = [entry for entry, _ in chosen.values()]
-        sections[kind] = [section for _, section in chosen.values()]
+        earlier_definitions = _definitions(earlier, kind, undeclared)
+        current_definitions = _definitions(stack, kind, undeclared)
+        definitions = []
+        for name in sorted(names):
+            if name in current_definitions and _Object(kind, name) not in disputed:
+                definitions.append(current_definitions[name])
+            elif name in earlier_definitions:
+                definitions.append(earlier_definitions[name])
+            else:  # The copy of a mounted file that only a running service has is in the swarm.
+                definitions.append(_Definition({"name": name}, undeclared))
+        objects[kind] = [definition.entry for definition in definitions]
+        sections[kind] = [definition.section for definition in definitions]
     return replace(stack, sections=sections, **objects)
 
 
-def _waits(stack: Stack, name: str) -> dict[str, str]:
-    return {k: v for k, v in stack.dependencies.get(name, {}).items() if v != "started"}
+def _needed_objects(stack: Stack, earlier: Stack) -> dict[str, set[str]]:
+    """Return the names that services use, with the earlier reading's secrets and configs."""
+    networks: set[str] = set()
+    secrets = {entry["name"] for entry in earlier.secrets}
+    configs = {entry["name"] for entry in earlier.configs}
+    for spec in stack.services:
+        task = spec["TaskTemplate"]
+        networks.update(network["Target"] for network in task["Networks"])
+        secrets.update(secret["SecretName"] for secret in task["ContainerSpec"].get("Secrets", ()))
+        configs.update(config["ConfigName"] for config in task["ContainerSpec"].get("Configs", ()))
+    return {"networks": networks, "secrets": secrets, "configs": configs}
+
+
+def _definitions(stack: Stack, kind: str, undeclared: Section) -> dict[str, _Definition]:
+    """Return a stack's objects of one kind by name.
+
+    Parameters:
+        undeclared: the section for the copies of mounted files, which follow the declared objects.
+    """
+    sections = stack.sections[kind]
+    definitions = {}
+    for position, entry in enumerate(stack.data()[kind]):
+        section = sections[position] if position < len(sections) else undeclared
+        definitions[entry["name"]] = _Definition(entry, section)
+    return definitions
+
+
+def _awaited(stack: Stack, name: str) -> dict[str, str]:
+    """Return the services that a service waits for, each with the condition."""
+    conditions = stack.dependencies.get(name, {})
+    return {other: condition for other, condition in conditions.items() if condition != "started"}
 
 
 def _by_name(stack: Stack) -> dict[str, Spec]:
@@ -274,4 +378,5 @@ def _by_name(stack: Stack) -> dict[str, Spec]:
 
 
 def _label(spec: Spec) -> str | None:
-    return (spec.get("Labels") or {}).get(LABEL)
+    labels = spec.get("Labels") or {}
+    return labels.get(LABEL)

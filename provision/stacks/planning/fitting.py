@@ -1,4 +1,7 @@
-"""Replace the settings of a stack that cannot work on a cluster's nodes with those that can."""
+"""Replace the settings of a stack that cannot work on a cluster's nodes with those that can.
+
+The section "Checks before a deployment" of docs/reference/compose.md has the rules for users.
+"""
 
 from __future__ import annotations
 
@@ -15,51 +18,118 @@ from provision.compose.stack import Stack
 from provision.stacks.planning.carry_over import UNTIL, is_carried_over
 from provision.stacks.planning.plan import Plan
 from provision.stacks.snapshot import Snapshot
-from provision.stacks.specs import Row, container
+from provision.stacks.specs import Row, Spec, container
 
 
 def fit(stack: Stack, snapshot: Snapshot, warn: Callable[[str], None]) -> Stack:
     """Return the stack as it can run."""
-    services, lacking = copy.deepcopy(stack.services), snapshot.without_ipvs
-    nodes = [row for _, row in snapshot.layout.entries]
-    sections = zip(services, stack.sections.get("services", ()), strict=False)
-    is_lacking_everywhere = bool(lacking) and set(snapshot.engines) <= set(lacking)
+    stack = replace(stack, services=copy.deepcopy(stack.services))
+    without_ipvs = snapshot.without_ipvs
+    if without_ipvs and all(node in without_ipvs for node in snapshot.engines):
+        _avoid_routing_mesh(stack, snapshot, warn)
+    for spec in stack.services:
+        if without_ipvs:
+            _warn_of_dead_ports(spec, without_ipvs, warn)
+        _fit_update_order(spec, snapshot, warn)
+    return stack
+
+
+def _avoid_routing_mesh(stack: Stack, snapshot: Snapshot, warn: Callable[[str], None]) -> None:
+    """Give services the endpoint mode dnsrr and ports in mode host, which need no IPVS."""
     adapted = []
-    for spec, section in sections if is_lacking_everywhere else ():
-        fits = not _ingress_ports(spec) or (replicas(spec) or 0) <= _places(spec, nodes)
-        if not fits or "endpoint_mode" in section.section("deploy"):
+    sections = stack.sections.get("services", ())
+    for spec, section in zip(stack.services, sections, strict=False):
+        if not _fits_host_mode(spec, snapshot):
             continue
-        if _keeps_address(spec, snapshot.live.get(spec["Name"])):
+        if "endpoint_mode" in section.section("deploy"):  # The user has chosen a mode.
+            continue
+        if _keeps_virtual_address(spec, snapshot.live.get(spec["Name"])):
             warn(
                 f"service {spec['Name']} keeps its virtual address, which does not answer without "
                 f"IPVS in the nodes' kernel, {UNTIL}"
             )
-        else:
-            adapted.append(spec["Name"])
-            spec["EndpointSpec"]["Mode"] = "dnsrr"
-            for port in _ingress_ports(spec):
-                port["PublishMode"] = "host"
+            continue
+        adapted.append(spec["Name"])
+        spec["EndpointSpec"]["Mode"] = "dnsrr"
+        for port in _ingress_ports(spec):
+            port["PublishMode"] = "host"
     if adapted:
         warn(
             f"the nodes' kernel lacks IPVS for the routing mesh, so {grouping.names(adapted)} will "
             "use endpoint_mode dnsrr, and publish ports in mode host: only where a task runs"
         )
-    for spec in services:
-        if lacking and (ports := _ingress_ports(spec)):
-            numbers = (str(port.get("PublishedPort", port["TargetPort"])) for port in ports)
+
+
+def _fits_host_mode(spec: Row, snapshot: Snapshot) -> bool:
+    """Return whether all replicas can run with ports in mode host, which allow one per node."""
+    if not _ingress_ports(spec):
+        return True
+    return (replicas(spec) or 0) <= _count_usable_nodes(spec, snapshot)
+
+
+def _keeps_virtual_address(spec: Row, old: Row | None) -> bool:
+    """Return whether a carried-over service has worked with mode vip.
+
+    With a port in mode ingress, which cannot answer, it never has.
+    """
+    has_virtual_address = old is not None and old["EndpointSpec"].get("Mode") != "dnsrr"
+    return has_virtual_address and is_carried_over(spec) and not _ingress_ports(spec)
+
+
+def _warn_of_dead_ports(
+    spec: Row, without_ipvs: Sequence[str], warn: Callable[[str], None]
+) -> None:
+    """Warn of a service's ports that need the routing mesh, which some nodes lack."""
+    ports = _ingress_ports(spec)
+    if not ports:
+        return
+    numbers = [str(port.get("PublishedPort", port["TargetPort"])) for port in ports]
+    warn(
+        f"service {spec['Name']} will not answer on port {', '.join(numbers)}, because the "
+        f"kernel of {grouping.names(without_ipvs)} lacks IPVS for the routing mesh; publish in "
+        f"mode host: {_in_host_mode(ports[0])}"
+    )
+
+
+def _in_host_mode(port: Mapping[str, Any]) -> str:
+    """Return the entry of a Compose file that publishes a port without the routing mesh."""
+    published = f", published: {port['PublishedPort']}" if "PublishedPort" in port else ""
+    protocol = "" if port["Protocol"] == "tcp" else f", protocol: {port['Protocol']}"
+    return f"{{target: {port['TargetPort']}{published}{protocol}, mode: host}}"
+
+
+def _fit_update_order(spec: Spec, snapshot: Snapshot, warn: Callable[[str], None]) -> None:
+    """Replace start-first where the new task would wait forever for the old one's port."""
+    ports = spec["EndpointSpec"].get("Ports", ())
+    host_ports = [port for port in ports if port["PublishMode"] == "host"]
+    if not any(port.get("PublishedPort") for port in host_ports):
+        return
+    count = replicas(spec)
+    has_free_node = count is not None and count < _count_usable_nodes(spec, snapshot)
+    if has_free_node:
+        return
+    for key in ("UpdateConfig", "RollbackConfig"):
+        if spec.get(key, {}).get("Order") == "start-first":
+            spec[key]["Order"] = "stop-first"
             warn(
-                f"service {spec['Name']} will not answer on port {', '.join(numbers)}, because the "
-                f"kernel of {grouping.names(lacking)} lacks IPVS for the routing mesh; publish in "
-                f"mode host: {_in_host_mode(ports[0])}"
+                f"service {spec['Name']} uses stop-first instead of start-first, because no node "
+                "has its port free for another task"
             )
-        _fit_order(spec, nodes, warn)
-    return replace(stack, services=services)
 
 
-def _keeps_address(spec: Row, old: Row | None) -> bool:
-    """Return whether a service has worked with mode vip. With a dead port, it never has."""
-    has_address = old is not None and old["EndpointSpec"].get("Mode") != "dnsrr"
-    return has_address and is_carried_over(spec) and not _ingress_ports(spec)
+def _ingress_ports(spec: Row) -> list[dict[str, Any]]:
+    ports = spec["EndpointSpec"].get("Ports", ())
+    return [port for port in ports if port["PublishMode"] == "ingress"]
+
+
+def _count_usable_nodes(spec: Row, snapshot: Snapshot) -> int:
+    """Return the number of active nodes that meet a service's constraints."""
+    count = 0
+    for _, node in snapshot.layout.entries:
+        is_active = node["Spec"]["Availability"] == "active"
+        if is_active and all(meets(node, constraint) for constraint in constraints(spec)):
+            count += 1
+    return count
 
 
 def warn_of_new_addresses(
@@ -69,60 +139,39 @@ def warn_of_new_addresses(
 
     Without a virtual address, a service's name resolves to its tasks. nginx looks it up only once.
     """
-
-    def networks(spec: Row) -> set[str]:
-        return {row["Target"] for row in spec["TaskTemplate"].get("Networks") or ()} - {"host"}
-
-    def may_use(client: Row, name: str) -> bool:
-        settings = str([container(client).get(key) for key in ("Env", "Command", "Args")])
-        word = re.escape(name.removeprefix(f"{stack.name}_"))
-        is_proxy = client["EndpointSpec"].get("Ports") and not specs[name]["EndpointSpec"].get(
-            "Ports"
-        )
-        return bool(networks(client) & networks(specs[name])) and bool(
-            name in stack.dependencies.get(client["Name"], ())
-            or is_proxy
-            or re.search(rf"(\b|_){word}\b", settings)
-        )
-
     snapshot = plan.snapshot
-    running = [name for name in specs if name in snapshot.running and snapshot.health(name).running]
-    for name in (
-        n for n in running if n in restarted and specs[n]["EndpointSpec"].get("Mode") == "dnsrr"
-    ):
-        if clients := [n for n in running if n != name and may_use(specs[n], name)]:
+    existing = [name for name in specs if name in snapshot.running]
+    with_tasks = [name for name in existing if snapshot.health(name).running]
+    for name in with_tasks:
+        if name not in restarted or specs[name]["EndpointSpec"].get("Mode") != "dnsrr":
+            continue
+        others = [other for other in with_tasks if other != name]
+        clients = [other for other in others if _may_be_client(stack, specs[other], specs[name])]
+        if clients:
+            argument = clients[0] if len(clients) == 1 else "SERVICE"
             plan.warn(
                 f"service {name} gets a new address, and {', '.join(clients)} may keep the old "
-                "one, as nginx does; if so, run `provision docker service update --force "
-                f"{clients[0] if len(clients) == 1 else 'SERVICE'}` afterward"
+                f"one, as nginx does; if so, run `provision docker service update --force "
+                f"{argument}` afterward"
             )
 
 
-def _ingress_ports(spec: Row) -> list[dict[str, Any]]:
-    return [p for p in spec["EndpointSpec"].get("Ports", ()) if p["PublishMode"] == "ingress"]
+def _may_be_client(stack: Stack, client: Row, server: Row) -> bool:
+    """Return whether a service shares a network with another one, and seems to connect to it."""
+    if _networks(client).isdisjoint(_networks(server)):
+        return False
+    if server["Name"] in stack.dependencies.get(client["Name"], ()):
+        return True
+    may_be_proxy = client["EndpointSpec"].get("Ports") and not server["EndpointSpec"].get("Ports")
+    if may_be_proxy:
+        return True
+    # The client's settings may have the server's name, with or without that of the stack.
+    settings = str([container(client).get(key) for key in ("Env", "Command", "Args")])
+    short_name = server["Name"].removeprefix(f"{stack.name}_")
+    return bool(re.search(rf"(\b|_){re.escape(short_name)}\b", settings))
 
 
-def _places(spec: Row, nodes: Sequence[Row]) -> int:
-    active = [row for row in nodes if row["Spec"]["Availability"] == "active"]
-    return sum(all(meets(row, text) for text in constraints(spec)) for row in active)
-
-
-def _fit_order(spec: Row, nodes: Sequence[Row], warn: Callable[[str], None]) -> None:
-    """Replace start-first where the new task would wait forever for the old one's port."""
-    ports, count = spec["EndpointSpec"].get("Ports", ()), replicas(spec)
-    is_exclusive = any(p["PublishMode"] == "host" and p.get("PublishedPort") for p in ports)
-    is_full = is_exclusive and (count is None or count >= _places(spec, nodes))
-    for key in ("UpdateConfig", "RollbackConfig") if is_full else ():
-        if spec.get(key, {}).get("Order") == "start-first":
-            spec[key]["Order"] = "stop-first"
-            warn(
-                f"service {spec['Name']} uses stop-first instead of start-first, because no node "
-                "has its port free for another task"
-            )
-
-
-def _in_host_mode(port: Mapping[str, Any]) -> str:
-    """Return the entry of a Compose file that publishes a port without the routing mesh."""
-    published = f", published: {port['PublishedPort']}" if "PublishedPort" in port else ""
-    protocol = "" if port["Protocol"] == "tcp" else f", protocol: {port['Protocol']}"
-    return f"{{target: {port['TargetPort']}{published}{protocol}, mode: host}}"
+def _networks(spec: Row) -> set[str]:
+    """Return the networks in which a service can be found by its name."""
+    attachments = spec["TaskTemplate"].get("Networks") or ()
+    return {attachment["Target"] for attachment in attachments} - {"host"}

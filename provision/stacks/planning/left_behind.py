@@ -1,8 +1,11 @@
-"""Name the files that the tasks of a stack may no longer see after a plan has run."""
+"""Name the files that the tasks of a stack may no longer see after a plan has run.
+
+The final look fails for each such file that ``Plan.left_behind`` lacks, as docs/data.md explains.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from provision.access import homes
@@ -10,7 +13,7 @@ from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.stacks.planning.plan import Plan
 from provision.stacks.planning.volumes import kept_volumes
-from provision.stacks.planning.writers import places, written
+from provision.stacks.planning.writers import possible_nodes, written
 from provision.stacks.snapshot import Container, Snapshot
 from provision.stacks.specs import SCRATCH, Row, file_targets, is_disposable, is_within, mounts
 
@@ -36,156 +39,245 @@ class Outcome:
     restarted: Collection[str] = ()
 
     def successor(self, service: str) -> Row | None:
-        successors = {old: new for new, old in self.renamed.items()}
-        return self.specs.get(successors.get(service, service))
+        """Return what a running service becomes, under whatever name, or None if it is removed."""
+        return self.specs.get(_new_name(service, self.renamed))
+
+
+def _new_name(service: str, renamed: Mapping[str, str]) -> str:
+    new_names = {old: new for new, old in renamed.items()}
+    return new_names.get(service, service)
+
+
+def _mounted(spec: Row) -> set[str]:
+    """Return the volumes and paths that a service reads or writes."""
+    return {*written(spec), *homes.read_only(spec)}
+
+
+def _is_part_of_any(snapshot: Snapshot, source: str, others: Iterable[str]) -> bool:
+    """Return whether a source is one of the others, or lies inside one."""
+    return any(snapshot.contains(other, source) for other in others)
 
 
 def name_unused_data(plan: Plan, after: Mapping[str, Row], renamed: Mapping[str, str]) -> None:
     """Warn of the data that services no longer mount. ``after`` has all of the stack's services."""
     snapshot = plan.snapshot
-    used = {source for spec in after.values() for source in _mounted(spec)}
-    successors = {old: new for new, old in renamed.items()}
+    if not snapshot.running:  # The stack is new, but may be another one under a new name.
+        for spec in after.values():
+            _name_data_of_other_stacks(plan, spec)
+        return
+
+    still_mounted: set[str] = set()
+    for spec in after.values():
+        still_mounted |= _mounted(spec)
+    severity = "warning" if after else "note"  # Removing a stack is meant to leave its data.
     for name, old in snapshot.running.items():
         for source in homes.data_of(old):
-            unknown = sorted(places(snapshot, old) - snapshot.copies.keys())
-            nodes = snapshot.holders(source) or unknown
-            if nodes and not any(snapshot.contains(other, source) for other in used):
+            nodes = _possible_holders(snapshot, old, source)
+            if nodes and not _is_part_of_any(snapshot, source, still_mounted):
                 plan.leave(
                     source,
                     nodes,
-                    f"{'warning' if after else 'note'}: {source} of service {name} stays behind on "
-                    f"{', '.join(nodes)}, and no service of the stack uses it",
+                    f"{severity}: {source} of service {name} stays behind on {', '.join(nodes)}, "
+                    "and no service of the stack uses it",
                 )
-        if new := after.get(successors.get(name, name)):
-            _name_displaced(plan, old, new, used)
-    for spec in after.values() if not snapshot.running else ():
-        _name_other_stack(plan, spec)
+        new = after.get(_new_name(name, renamed))
+        if new:
+            _name_displaced_data(plan, old, new, still_mounted)
 
 
-def _mounted(spec: Row) -> set[str]:
-    return {*written(spec), *homes.read_only(spec)}
+def _possible_holders(snapshot: Snapshot, spec: Row, source: str) -> list[str]:
+    """Return the nodes with files in a source, or else a service's nodes that do not answer."""
+    holders = snapshot.holders(source)
+    if holders:
+        return holders
+    return sorted(possible_nodes(snapshot, spec) - snapshot.copies.keys())
 
 
-def _name_displaced(plan: Plan, old: Row, new: Row, used: Collection[str]) -> None:
-    snapshot, before, now = plan.snapshot, mounts(old), mounts(new)
-    subject = f"warning: service {new['Name']}"
-    added = {*now, *file_targets(new)} - {*before, *file_targets(old), *kept_volumes(new)}
-    for target, mount in before.items():
-        source = homes.real_source(old, mount)
-        if source not in homes.data_of(old) or source not in used or not snapshot.holders(source):
+def _name_displaced_data(plan: Plan, old: Row, new: Row, still_mounted: Collection[str]) -> None:
+    """Warn of data that the stack still mounts, but that a service no longer finds at its target.
+
+    Either the target gets another source, or a new mount inside it hides some of the files.
+    """
+    snapshot = plan.snapshot
+    name = new["Name"]
+    new_mounts = mounts(new)
+    for target, old_mount in mounts(old).items():
+        source = homes.real_source(old, old_mount)
+        is_data_in_use = source in homes.data_of(old) and source in still_mounted
+        if not is_data_in_use or not snapshot.holders(source):
             continue
-        present = homes.real_source(new, now[target]) if target in now else ""
-        if not snapshot.is_same(present, source):
-            plan.say(f"{subject} no longer has {source} at {target}")
-            if not any(snapshot.contains(other, source) for other in _mounted(new)):
-                plan.left_behind.update((node, source) for node in snapshot.holders(source))
-        elif hidden := sorted(path for path in added if is_within(path, target)):
-            plan.say(f"{subject} no longer sees what {source} has at {', '.join(hidden)}")
+        new_source = homes.real_source(new, new_mounts[target]) if target in new_mounts else ""
+        if snapshot.is_same(new_source, source):
+            hidden = sorted(path for path in _added_targets(old, new) if is_within(path, target))
+            if hidden:
+                plan.warn(f"service {name} no longer sees what {source} has at {', '.join(hidden)}")
+            continue
+        plan.warn(f"service {name} no longer has {source} at {target}")
+        if not _is_part_of_any(snapshot, source, _mounted(new)):
+            plan.left_behind.update((node, source) for node in snapshot.holders(source))
 
 
-def _name_other_stack(plan: Plan, spec: Row) -> None:
+def _added_targets(old: Row, new: Row) -> set[str]:
+    """Return where a service gets new mounts, configs and secrets, other than its kept volumes."""
+    old_targets = {*mounts(old), *file_targets(old)}
+    new_targets = {*mounts(new), *file_targets(new)}
+    return new_targets - old_targets - kept_volumes(new).keys()
+
+
+def _name_data_of_other_stacks(plan: Plan, spec: Row) -> None:
     """Name the data that a new stack's service has under another stack's name."""
     snapshot = plan.snapshot
-    key = spec["Name"].removeprefix(snapshot.stack)
+    suffix = spec["Name"].removeprefix(snapshot.stack)  # For shop_db, this is "_db".
     for service, home in snapshot.layout.records.items():
-        other = service.removesuffix(key)
-        for source in homes.data_of(spec) if other not in (service, snapshot.stack) else ():
-            twin = (
-                source.replace(f"/{snapshot.stack}/", f"/{other}/", 1)
-                if source[0] == "/"
-                else other + source.removeprefix(snapshot.stack)
-            )
-            if twin in home.data and snapshot.holders(twin) and not snapshot.holders(source):
+        other_stack = service.removesuffix(suffix)
+        has_suffix = other_stack != service
+        if not has_suffix or other_stack == snapshot.stack:
+            continue
+        for source in homes.data_of(spec):
+            other_source = _source_in_other_stack(source, snapshot.stack, other_stack)
+            has_files_there = other_source in home.data and bool(snapshot.holders(other_source))
+            if has_files_there and not snapshot.holders(source):
                 plan.say(
                     f"note: service {spec['Name']} starts with an empty {source}; the data of "
-                    f"{service} stays in {twin} on {home.node}"
+                    f"{service} stays in {other_source} on {home.node}"
                 )
+
+
+def _source_in_other_stack(source: str, stack: str, other_stack: str) -> str:
+    """Return the name that a stack's folder or volume would have in another stack."""
+    if source.startswith("/"):
+        return source.replace(f"/{stack}/", f"/{other_stack}/", 1)
+    return other_stack + source.removeprefix(stack)
 
 
 def name_unseen_files(plan: Plan, outcome: Outcome) -> None:
     """Warn of the files that a container has now, and that its successor may not get."""
-    snapshot = plan.snapshot
-    for name in snapshot.running:
-        left: dict[str, list[str]] = {}
-        for container in snapshot.containers_of(name):
-            for target, source in _files_at_risk(plan, outcome, container):
-                is_declared = mounts(snapshot.running[name]).get(target, {}).get("Source")
-                if source in outcome.rescued:
-                    text = _stranded(name, outcome.rescued[source], [container.node], outcome)
-                    plan.leave(source, [container.node], text)
-                elif ANONYMOUS.fullmatch(source) and not is_declared:
-                    plan.leave(source, [container.node], _discarded(name, target, outcome))
-                elif container.node not in left.setdefault(source, []):
-                    left[source].append(container.node)
-        for source, nodes in left.items():
-            plan.leave(source, nodes, _stranded(name, source, sorted(nodes), outcome))
+    for name in plan.snapshot.running:
+        _name_unseen_files_of(plan, outcome, name)
     for name in outcome.nodes:
         _name_silent_holders(plan, outcome.specs[name])
 
 
-def _files_at_risk(plan: Plan, outcome: Outcome, container: Container) -> Iterator[tuple[str, str]]:
-    """Yield the targets and sources with files that may get out of sight, and have no note yet."""
-    snapshot, node = plan.snapshot, container.node
-    old, new = snapshot.running[container.service], outcome.successor(container.service)
-    for target, source in container.sources.items():
-        if not snapshot.has_files(node, source):
-            continue
-        is_scratch = ANONYMOUS.fullmatch(source) and SCRATCH.fullmatch(target)
-        if is_scratch or is_disposable(old, target) or (new and is_disposable(new, target)):
-            continue
-        if any(n == node and snapshot.contains(other, source) for n, other in plan.left_behind):
-            plan.left_behind.add((node, source))
-        elif new and _stays(snapshot, outcome, container):
-            continue
-        elif not any(
-            _will_see(snapshot, outcome, spec, node, outcome.rescued.get(source, source))
-            for spec in ([new] if new else outcome.specs.values())
-            if new or homes.replicas(spec) != 0
-        ):
-            yield target, source
+def _name_unseen_files_of(plan: Plan, outcome: Outcome, service: str) -> None:
+    """Warn of the files in a service's containers that may get out of sight, once per source."""
+    snapshot = plan.snapshot
+    old_mounts = mounts(snapshot.running[service])
+    nodes_by_source: dict[str, set[str]] = {}
+    for container in snapshot.containers_of(service):
+        node = container.node
+        for target, source in container.sources.items():
+            if not _has_files_that_matter(snapshot, outcome, container, target):
+                continue
+            if _is_already_named(plan, node, source):
+                plan.left_behind.add((node, source))  # The note may have used another name for it.
+                continue
+            if _stays_in_sight(snapshot, outcome, container, source):
+                continue
+
+            is_named_in_spec = bool(old_mounts.get(target, {}).get("Source"))
+            if source in outcome.rescued:
+                warning = _left_files_warning(service, outcome.rescued[source], [node], outcome)
+                plan.leave(source, [node], warning)
+            elif ANONYMOUS.fullmatch(source) and not is_named_in_spec:
+                plan.leave(source, [node], _lost_files_warning(service, target, outcome))
+            else:
+                nodes_by_source.setdefault(source, set()).add(node)
+    for source, nodes in nodes_by_source.items():
+        plan.leave(source, nodes, _left_files_warning(service, source, sorted(nodes), outcome))
 
 
-def _stays(snapshot: Snapshot, outcome: Outcome, container: Container) -> bool:
+def _has_files_that_matter(
+    snapshot: Snapshot, outcome: Outcome, container: Container, target: str
+) -> bool:
+    """Return whether a container's mount has files that are neither scratch nor disposable."""
+    source = container.sources[target]
+    if not snapshot.has_files(container.node, source):
+        return False
+    if ANONYMOUS.fullmatch(source) and SCRATCH.fullmatch(target):
+        return False
+    if is_disposable(snapshot.running[container.service], target):
+        return False
+    new = outcome.successor(container.service)
+    return new is None or not is_disposable(new, target)
+
+
+def _is_already_named(plan: Plan, node: str, source: str) -> bool:
+    """Return whether a note already says that a node's source, or one around it, is left behind."""
+    named = [named_source for named_node, named_source in plan.left_behind if named_node == node]
+    return _is_part_of_any(plan.snapshot, source, named)
+
+
+def _stays_in_sight(
+    snapshot: Snapshot, outcome: Outcome, container: Container, source: str
+) -> bool:
+    """Return whether a container's successor is certain to see a source on the container's node.
+
+    If its service is removed, any service of the stack that has tasks counts as a successor.
+    """
+    new = outcome.successor(container.service)
+    if new and _outlasts_plan(snapshot, outcome, container):
+        return True
+    if new:
+        successors = [new]
+    else:
+        successors = [spec for spec in outcome.specs.values() if homes.replicas(spec) != 0]
+    final_source = outcome.rescued.get(source, source)
+    return any(
+        _will_see(snapshot, outcome, spec, container.node, final_source) for spec in successors
+    )
+
+
+def _outlasts_plan(snapshot: Snapshot, outcome: Outcome, container: Container) -> bool:
     """Return whether a container is still its service's latest one after the plan."""
     name = container.service
     if name not in outcome.specs or name in outcome.restarted:
         return False
     health = snapshot.health(name)
-    if container.id in map(container_of, (*health.outdated, *health.leaving)):
+    ending = [container_of(task) for task in (*health.outdated, *health.leaving)]
+    if container.id in ending:
         return False
-    is_done = not container.is_running and health.is_done
-    return is_done or container.node in outcome.nodes.get(name, [container.node])
+    if not container.is_running and health.is_done:
+        return True
+    if name not in outcome.nodes:  # The plan leaves this service alone.
+        return True
+    return container.node in outcome.nodes[name]
 
 
 def _will_see(snapshot: Snapshot, outcome: Outcome, spec: Row, node: str, source: str) -> bool:
     """Return whether a service is certain to have a task with a node's source."""
     name = spec["Name"]
-    if not any(snapshot.contains(other, source) for other in _mounted(spec)):
+    if not _is_part_of_any(snapshot, source, _mounted(spec)):
         return False
-    if name in snapshot.running and name not in outcome.restarted:
-        own = (c for c in snapshot.containers_of(name) if c.node == node)
-        if any(_stays(snapshot, outcome, container) for container in own):
-            return True
-    nodes = outcome.nodes.get(name, ())
-    if homes.replicas(spec) is None and "ReplicatedJob" not in spec["Mode"]:
-        return node in nodes
-    return list(nodes) == [node]
+    if name in snapshot.running:
+        for container in snapshot.containers_of(name):
+            if container.node == node and _outlasts_plan(snapshot, outcome, container):
+                return True
+    next_nodes = list(outcome.nodes.get(name, ()))
+    is_global = homes.replicas(spec) is None and "ReplicatedJob" not in spec["Mode"]
+    if is_global:
+        return node in next_nodes
+    return next_nodes == [node]  # If Swarm has a choice, it may take another node.
 
 
-def _discarded(service: str, target: str, outcome: Outcome) -> str:
-    way = f"; if they are data, mount a named volume there, or else add {_DISPOSE}"
-    return (
+def _lost_files_warning(service: str, target: str, outcome: Outcome) -> str:
+    """Return the warning for an anonymous volume that Swarm deletes with its task."""
+    warning = (
         f"warning: the files that service {service} has in {target} are lost with its present "
-        f"tasks, because that is an anonymous volume{way if outcome.successor(service) else ''}"
+        "tasks, because that is an anonymous volume"
     )
+    if outcome.successor(service):
+        warning += f"; if they are data, mount a named volume there, or else add {_DISPOSE}"
+    return warning
 
 
-def _stranded(service: str, source: str, nodes: list[str], outcome: Outcome) -> str:
+def _left_files_warning(service: str, source: str, nodes: list[str], outcome: Outcome) -> str:
+    """Return the warning for files that stay on their nodes, where no task may see them."""
     files = f"the files that {source} has on {', '.join(nodes)}"
     new = outcome.successor(service)
     if new is None:
         return f"warning: {files} stay behind, because service {service} is removed"
-    if set(nodes).isdisjoint(outcome.nodes.get(new["Name"], nodes)):
+    next_nodes = outcome.nodes.get(new["Name"], nodes)
+    if set(nodes).isdisjoint(next_nodes):
         return (
             f"warning: service {new['Name']} starts without {files}, because it may no longer run "
             "there; they stay behind, and come back with its earlier constraints"
@@ -198,17 +290,28 @@ def _stranded(service: str, source: str, nodes: list[str], outcome: Outcome) -> 
 
 def _name_silent_holders(plan: Plan, spec: Row) -> None:
     """Warn if a service begins to use data that only a node that does not answer may have."""
-    snapshot, name = plan.snapshot, spec["Name"]
-    containers = (c for service in snapshot.running for c in snapshot.containers_of(service))
-    in_use = {source for container in containers for source in container.sources.values()}
-    is_waiting = homes.has_home(spec) and snapshot.last_node(name) in snapshot.silent
-    if name not in plan.diff or is_waiting:
+    snapshot = plan.snapshot
+    name = spec["Name"]
+    if name not in plan.diff:  # The plan does not change this service.
         return
-    for source in homes.data_of(spec).keys() - in_use:
-        if nodes := snapshot.silent_holders(source):
+    waits_for_home = homes.has_home(spec) and snapshot.last_node(name) in snapshot.silent
+    if waits_for_home:
+        return
+    for source in homes.data_of(spec).keys() - _sources_in_use(snapshot):
+        nodes = snapshot.silent_holders(source)
+        if nodes:
             plan.leave(
                 source,
                 nodes,
                 f"warning: tasks of service {name} on other nodes do not see the files that "
                 f"{source} has on {', '.join(nodes)}, which does not answer",
             )
+
+
+def _sources_in_use(snapshot: Snapshot) -> set[str]:
+    """Return the volumes and paths to which the stack's present containers can write."""
+    sources: set[str] = set()
+    for service in snapshot.running:
+        for container in snapshot.containers_of(service):
+            sources.update(container.sources.values())
+    return sources

@@ -1,45 +1,61 @@
 """Decide what each mounted path of a project is: data of the stack, or files to send along.
 
-Files become configs and secrets, so they reach every node, and belong to releases and backups.
+The table "Mounted files" in docs/reference/compose.md has the rules for users. A path that is data
+gets a *node path*, which is usually a folder of the stack, such as /srv/provision-stacks/shop/data.
 """
 
 from __future__ import annotations
 
-import base64
-import hashlib
-import os
 import posixpath
 import re
-from collections.abc import Iterator
-from pathlib import PurePosixPath
+from collections.abc import Mapping
+from dataclasses import dataclass
 
 from provision.access import homes
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.agent.cluster.survey.stored import may_hold_data
-from provision.agent.docker.stack_parts import VERSION_LABEL
-from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
+from provision.agent.docker.stack_specs import EARLIER_SOURCE
 from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location
 from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.sent_files import SentFiles
 from provision.stacks.request import ProjectPath, Request
-from provision.stacks.specs import (
-    Row,
-    Spec,
-    binds,
-    container,
-    file_targets,
-    is_within,
-    mounts,
-    stack_folder,
-)
+from provision.stacks.snapshot import Snapshot
+from provision.stacks.specs import Row, Spec, binds, file_targets, is_within, mounts, stack_folder
 
 SEED = "provision.seed"
 """The label that lists the targets of mounts whose files are the first contents of data."""
 
 _FILE_NAME = re.compile(
-    r".*\.(cfg|cnf|conf|crt|db|env|ini|js|json|key|pem|php|py|sh|sql|sqlite3?|toml|txt|xml|ya?ml)|(.*/)?[A-Z]\w+file"
+    r".*\.(cfg|cnf|conf|crt|db|env|ini|js|json|key|pem|php|py|sh|sql|sqlite3?|toml|txt|xml|ya?ml)"
+    r"|(.*/)?[A-Z]\w+file"
 )
+
+
+@dataclass(frozen=True, slots=True)
+class _Bind:
+    """A service's bind mount, and its line in the Compose file."""
+
+    spec: Spec
+    mount: Spec
+    at: Location
+
+    @property
+    def service(self) -> str:
+        return str(self.spec["Name"])
+
+    @property
+    def source(self) -> str:
+        return str(self.mount["Source"])
+
+    @property
+    def target(self) -> str:
+        return posixpath.normpath(str(self.mount["Target"]))
+
+    @property
+    def is_writable(self) -> bool:
+        return not self.mount.get("ReadOnly")
 
 
 class Mounts:
@@ -50,265 +66,335 @@ class Mounts:
     """
 
     def __init__(self, plan: Plan, request: Request, stack: Stack) -> None:
-        self._plan, self._snapshot, self._request, self._stack = plan, plan.snapshot, request, stack
-        self._present = {path for own in plan.snapshot.paths.values() for path in own}
-        self._is_certain = len(plan.snapshot.paths) >= len(dict(plan.snapshot.layout.entries))
-        # A developer's files must not take the place of data that is lost or out of reach.
-        self._data = {path for home in plan.snapshot.layout.records.values() for path in home.data}
-        self._data |= {
-            s
-            for spec in plan.snapshot.running.values()
-            for s in homes.data_of(spec, disposable=True)
-        }
-        if usage := plan.snapshot.usage.get(plan.snapshot.stack):
-            self._data.update(usage.nodes)
-        self._secrets: set[PurePosixPath] = set()
+        snapshot = plan.snapshot
+        self._plan = plan
+        self._snapshot = snapshot
+        self._request = request
+        self._stack = stack
+        self._sent_files = SentFiles(plan, stack)
+        self._data = _known_data(snapshot)
+        self._on_nodes: set[str] = set().union(*snapshot.paths.values())
+        """The mounted paths that exist on some node."""
+        self._all_nodes_answer = len(snapshot.paths) >= len(dict(snapshot.layout.entries))
         self.seeds: dict[str, str] = {}
 
     def resolve(self) -> None:
         """Give each mount its path on the nodes, or its files. Raises DataError."""
-        mistakes, paths = Mistakes(), self._request.paths
-        uses = list(self._uses(mistakes))
-        places: dict[str, str] = {}
-        for find in (self._earlier_place, self._new_place):
-            for spec, mount, at in uses:
-                if mount["Source"] in paths.keys() - places.keys() and (place := find(spec, mount)):
-                    places[mount["Source"]] = place
-                    if place in self.seeds and place in self._present:
-                        raise DataError(
-                            f"service {spec['Name']} cannot get first contents in {place}, because "
-                            "the stack already has data below that folder",
-                            at=at,
-                            hint=f"remove {SEED}, or move these files to a folder of their own",
-                        )
-        for spec, mount, at in uses:
-            source = mount["Source"]
-            outer = max((path for path in places if is_within(source, path)), key=len, default="")
-            if source in places or (outer and source in paths and paths[source].is_empty):
-                mount["Source"] = places[outer] + source.removeprefix(outer)
-                if mount["Source"] != source:
-                    mount.pop(EARLIER_SOURCE, None)
-            elif self._snapshot.paths and not self._is_on_a_node(mount):
+        mistakes = Mistakes()
+        declared_binds = self._declared_binds(mistakes)
+        node_paths = self._node_paths(declared_binds)
+        for bind in declared_binds:
+            node_path = self._node_path_of(bind.source, node_paths)
+            if node_path:
+                if node_path != bind.source:
+                    bind.mount["Source"] = node_path
+                    bind.mount.pop(EARLIER_SOURCE, None)
+            elif self._is_missing_on_nodes(bind):
                 with mistakes.collect():
-                    self._send(spec, mount, at)
+                    self._send(bind)
         mistakes.raise_all()
-        self._warn_of_exposed()
+        self._sent_files.warn_of_exposed_secrets()
 
-    def _uses(self, mistakes: Mistakes) -> Iterator[tuple[Spec, Spec, Location]]:
-        for spec, section in zip(
-            self._stack.services, self._stack.sections.get("services", ()), strict=False
-        ):
-            entries = {entry.text("target"): entry.at for entry in section.entries("volumes")}
-            yield from (
-                (spec, m, entries[m["Target"]]) for m in binds(spec) if m["Target"] in entries
-            )
-            for target in _seeded(spec):
+    def _declared_binds(self, mistakes: Mistakes) -> list[_Bind]:
+        """Return the bind mounts in the services' ``volumes``, and collect mistakes in seeds."""
+        declared = []
+        sections = self._stack.sections.get("services", ())
+        for spec, section in zip(self._stack.services, sections, strict=False):
+            locations = {entry.text("target"): entry.at for entry in section.entries("volumes")}
+            for mount in binds(spec):
+                if mount["Target"] in locations:
+                    declared.append(_Bind(spec, mount, locations[mount["Target"]]))
+            for target in _seeded_targets(spec):
                 with mistakes.collect():
-                    if mounts(spec).get(target, {}).get("Source") not in self._request.paths:
-                        raise DataError(
-                            f"service {spec['Name']} has {target} in {SEED}, but mounts no path of "
-                            "the project there",
-                            at=section.at,
-                            hint="name the path in the container, such as /data for ./files:/data",
-                        )
+                    self._require_project_path(spec, target, section.at)
+        return declared
 
-    def _earlier_place(self, spec: Row, mount: Row) -> str:
-        """Return where the stack already has a path of the project, from any checkout, or ""."""
-        snapshot, source = self._snapshot, mount["Source"]
-        path = self._request.paths[source]
-        folder = stack_folder(snapshot.stack, path.relative)
-        known = [
-            old["Source"]
-            for name in sorted(snapshot.running, key=lambda name: name != spec["Name"])
-            for old in binds(snapshot.running[name])
-            if name == spec["Name"] or old["Target"] == mount["Target"] or old["Source"] == folder
-        ]
-        if spec["Name"] not in snapshot.running and (
-            home := snapshot.layout.records.get(spec["Name"])
-        ):
-            known += [
-                s for s in home.data if home.node not in snapshot.copies or snapshot.holders(s)
-            ]
-        for place in known:
-            if place == folder:
-                return folder
-            if place in (source, mount.get(EARLIER_SOURCE)):
-                return ""
-            if self._is_other_checkout(place, spec, mount):
-                self._plan.say(
-                    f"note: ./{path.relative} of stack {snapshot.stack} is {place} on its nodes"
-                )
-                return str(place)
-        is_parent = any(s != folder and is_within(s, folder) for s in (*self._data, *self._present))
-        return folder if folder in self._present and (folder in self._data or not is_parent) else ""
+    def _require_project_path(self, spec: Row, seeded_target: str, at: Location) -> None:
+        source = mounts(spec).get(seeded_target, {}).get("Source")
+        if source not in self._request.paths:
+            raise DataError(
+                f"service {spec['Name']} has {seeded_target} in {SEED}, but mounts no path of "
+                "the project there",
+                at=at,
+                hint="name the path in the container, such as /data for ./files:/data",
+            )
 
-    def _is_other_checkout(self, place: str, spec: Row, mount: Row) -> bool:
-        """Return whether a node's path is what a mount meant in another folder of the project."""
+    def _node_paths(self, declared_binds: list[_Bind]) -> dict[str, str]:
+        """Return the node path of each path of the project that is data. Raises DataError.
+
+        Data that any service already has goes before new data, so there are two passes.
+        """
+        project_binds = [bind for bind in declared_binds if bind.source in self._request.paths]
+        node_paths: dict[str, str] = {}
+        for find_node_path in (self._existing_node_path, self._new_node_path):
+            for bind in project_binds:
+                if bind.source in node_paths:
+                    continue
+                node_path = find_node_path(bind)
+                if node_path:
+                    self._refuse_seed_over_data(bind, node_path)
+                    node_paths[bind.source] = node_path
+        return node_paths
+
+    def _refuse_seed_over_data(self, bind: _Bind, folder: str) -> None:
+        if folder in self.seeds and folder in self._on_nodes:
+            raise DataError(
+                f"service {bind.service} cannot get first contents in {folder}, because "
+                "the stack already has data below that folder",
+                at=bind.at,
+                hint=f"remove {SEED}, or move these files to a folder of their own",
+            )
+
+    def _node_path_of(self, source: str, node_paths: Mapping[str, str]) -> str:
+        """Return the node path of a source that is data, or an empty part of data, or else ""."""
         paths = self._request.paths
-
-        def tail(path: ProjectPath) -> str:
-            return "".join(
-                f"/{part}" for part in path.relative.split("/") if part not in (".", "..")
-            )
-
-        ending = tail(paths[mount["Source"]])
-        best = max(
-            (t for t in map(tail, paths.values()) if place.endswith(t)), key=len, default=None
-        )
-        is_named = any(m["Source"] == place for s in self._stack.services for m in binds(s))
-        old = mounts(self._snapshot.running.get(spec["Name"], spec)).get(mount["Target"], {})
-        if (
-            is_within(place, STACK_FOLDERS)
-            or is_named
-            or best != ending
-            or not may_hold_data(place)
-        ):
-            return False
-        if old.get("Source") != place and not (ending and place in self._data):
-            return False
-        return place in self._data or mount["Source"] not in self._present
-
-    def _new_place(self, spec: Row, mount: Row) -> str:
-        """Return the folder for a path of the project that is new data, or ""."""
-        path = self._request.paths[mount["Source"]]
-        folder = stack_folder(self._snapshot.stack, path.relative)
-        if not self._snapshot.paths or self._is_on_a_node(mount):
+        is_empty = source in paths and paths[source].is_empty
+        if source not in node_paths and not is_empty:
             return ""
-        if posixpath.normpath(mount["Target"]) not in _seeded(spec):
-            old = self._snapshot.running.get(spec["Name"])
-            was_sent = (
-                old
-                and mounts(old).get(mount["Target"], {"Type": "tmpfs"})["Type"] == "tmpfs"
-                and any(is_within(t, mount["Target"]) for t in file_targets(old))
-            )
-            is_lost_file = path.kind == "missing" and _FILE_NAME.fullmatch(path.relative)
-            if mount.get("ReadOnly") or not path.is_empty or was_sent or is_lost_file:
-                return folder if folder in self._data else ""
+        outer_paths = [outer for outer in node_paths if is_within(source, outer)]
+        if not outer_paths:
+            return ""
+        nearest = max(outer_paths, key=len)
+        return node_paths[nearest] + source.removeprefix(nearest)
+
+    def _existing_node_path(self, bind: _Bind) -> str:
+        """Return where the stack already has a path of the project, from any checkout, or ""."""
+        stack = self._snapshot.stack
+        relative = self._request.paths[bind.source].relative
+        folder = stack_folder(stack, relative)
+        for node_path in (*self._mounted_paths(bind, folder), *self._paths_of_old_home(bind)):
+            if node_path == folder:
+                return folder
+            if node_path in (bind.source, bind.mount.get(EARLIER_SOURCE)):
+                return ""  # The nodes have it under the same path as this machine.
+            if self._is_other_checkout(node_path, bind):
+                self._plan.say(f"note: ./{relative} of stack {stack} is {node_path} on its nodes")
+                return node_path
+
+        if folder not in self._on_nodes:
+            return ""
+        # A folder that is not known as data may exist only because it has data below it.
+        inner_paths = (self._data | self._on_nodes) - {folder}
+        is_parent = any(is_within(inner, folder) for inner in inner_paths)
+        return folder if folder in self._data or not is_parent else ""
+
+    def _mounted_paths(self, bind: _Bind, folder: str) -> list[str]:
+        """Return the paths of running services that a mount may mean.
+
+        All of its own service come first. Those of others need its target, or to be its folder.
+        """
+        of_its_service = []
+        of_other_services = []
+        for name, old in self._snapshot.running.items():
+            for old_mount in binds(old):
+                if name == bind.service:
+                    of_its_service.append(old_mount["Source"])
+                elif old_mount["Target"] == bind.mount["Target"] or old_mount["Source"] == folder:
+                    of_other_services.append(old_mount["Source"])
+        return [*of_its_service, *of_other_services]
+
+    def _paths_of_old_home(self, bind: _Bind) -> list[str]:
+        """Return the data that may still have files at the home of a service that was removed."""
+        snapshot = self._snapshot
+        home = snapshot.layout.records.get(bind.service)
+        if home is None or bind.service in snapshot.running:
+            return []
+        if home.node not in snapshot.copies:  # A node that does not answer may have all of it.
+            return list(home.data)
+        return [source for source in home.data if snapshot.holders(source)]
+
+    def _is_other_checkout(self, node_path: str, bind: _Bind) -> bool:
+        """Return whether a node's path is what a mount meant in another checkout of the project."""
+        if is_within(node_path, STACK_FOLDERS) or not may_hold_data(node_path):
+            return False
+        if self._is_mounted_by_name(node_path):
+            return False
+        ending = _ending(self._request.paths[bind.source])
+        if ending != self._longest_ending(node_path):
+            return False
+
+        old = self._snapshot.running.get(bind.service, bind.spec)
+        is_at_same_target = mounts(old).get(bind.mount["Target"], {}).get("Source") == node_path
+        if node_path in self._data:
+            # The ending of the project's own folder is empty, so it fits any path.
+            return is_at_same_target or bool(ending)
+        return is_at_same_target and bind.source not in self._on_nodes
+
+    def _is_mounted_by_name(self, path: str) -> bool:
+        """Return whether the files have this very path as the source of some mount."""
+        for spec in self._stack.services:
+            if any(mount["Source"] == path for mount in binds(spec)):
+                return True
+        return False
+
+    def _longest_ending(self, node_path: str) -> str | None:
+        """Return the longest ``_ending`` of the project's paths with which a node's path ends."""
+        endings = [_ending(path) for path in self._request.paths.values()]
+        matching = [ending for ending in endings if node_path.endswith(ending)]
+        return max(matching, key=len, default=None)
+
+    def _new_node_path(self, bind: _Bind) -> str:
+        """Return the folder for a path of the project that is new data, or "". Adds its seed."""
+        if not self._is_missing_on_nodes(bind):
+            return ""
+        path = self._request.paths[bind.source]
+        folder = stack_folder(self._snapshot.stack, path.relative)
+        is_seeded = bind.target in _seeded_targets(bind.spec)
+        if not is_seeded and not self._looks_like_data(bind, path):
+            return folder if folder in self._data else ""
         if path.kind == "file" or not path.is_empty:
-            self.seeds[folder] = mount["Source"]
+            self.seeds[folder] = bind.source
         return folder
 
-    def _is_on_a_node(self, mount: Row) -> bool:
-        source, paths = mount["Source"], self._request.paths
-        names = {source, mount.get(EARLIER_SOURCE) or source}
-        mounted = {
-            m["Source"] for spec in self._snapshot.layout.specs.values() for m in binds(spec)
-        }
-        if names & self._data or (
-            names & mounted and (names & self._present or not self._is_certain)
-        ):
+    def _looks_like_data(self, bind: _Bind, path: ProjectPath) -> bool:
+        """Return whether a mount is writable and empty, with no sign that it should have files."""
+        if not bind.is_writable or not path.is_empty:
+            return False
+        is_missing_file = path.kind == "missing" and _FILE_NAME.fullmatch(path.relative)
+        return not is_missing_file and not self._was_sent(bind)
+
+    def _was_sent(self, bind: _Bind) -> bool:
+        """Return whether the running service has configs or secrets in place of a mount."""
+        old = self._snapshot.running.get(bind.service)
+        if not old:
+            return False
+        target = bind.mount["Target"]
+        old_mount = mounts(old).get(target)
+        if old_mount and old_mount["Type"] != "tmpfs":  # A sent folder has a tmpfs, a file none.
+            return False
+        return any(is_within(file_target, target) for file_target in file_targets(old))
+
+    def _is_missing_on_nodes(self, bind: _Bind) -> bool:
+        """Return whether nodes have answered, and a mount's source counts as being on none."""
+        return bool(self._snapshot.paths) and not self._is_on_a_node(bind)
+
+    def _is_on_a_node(self, bind: _Bind) -> bool:
+        """Return whether a mount's source exists on some node, or has to be assumed there."""
+        names = {bind.source, bind.mount.get(EARLIER_SOURCE) or bind.source}
+        if names & self._data:
             return True
-        # A node's copy of ./data also creates the folders above it, without their files.
-        inner = [p for p in self._present & paths.keys() if p != source and is_within(p, source)]
-        if inner and source in paths:
-            entries = {f"{source}/{name}" for name in paths[source].entries}
-            own = {entry for entry in entries if not any(is_within(p, entry) for p in inner)}
-            return not own or bool(own & self._present)
-        return bool(names & self._present)
+        exists = bool(names & self._on_nodes)
+        may_exist = exists or not self._all_nodes_answer
+        if may_exist and names & _bound_sources(self._snapshot):
+            return True
 
-    def _send(self, spec: Spec, mount: Spec, at: Location) -> None:
-        path, target = self._request.paths.get(mount["Source"]), posixpath.normpath(mount["Target"])
-        old, is_writable = self._snapshot.running.get(spec["Name"]), not mount.get("ReadOnly")
-        subject = f"service {spec['Name']} mounts {mount['Source']}, which no node has"
-        seed = f"add the label `{SEED}: {target}` if these files are the first contents of data"
-        data = mounts(old).get(target, {}).get("Source") if old else None
-        if path and is_writable and data in self._data and self._snapshot.holders(data):
-            raise DataError(
-                f"service {spec['Name']} would get a read-only copy of {mount['Source']} in place "
-                f"of its data in {data}",
-                at=at,
-                hint=f"mount {data} again; or to leave that data behind, add :ro or {seed}",
-            )
-        error = path.error if path else "it is outside of the project"
-        if is_writable and not (self._is_certain or old):
-            error = "it may be data on a node that does not answer"
-        if path and not error:
-            self._attach(spec, mount, path)
-            if is_writable:
-                # A folder around other mounts is the project's code, and no data.
-                count = sum(is_within(other, mount["Source"]) for other in self._request.paths)
-                way = "add :ro" if count > 1 or path.relative == "." else f"add :ro, or {seed}"
-                self._plan.warn(f"{at.hide(subject)}, so it gets a read-only copy; {way}")
+        paths = self._request.paths
+        project_paths_on_nodes = (self._on_nodes & paths.keys()) - {bind.source}
+        inner_paths = [path for path in project_paths_on_nodes if is_within(path, bind.source)]
+        if inner_paths and bind.source in paths:
+            return self._has_entries_on_a_node(bind.source, inner_paths)
+        return exists
+
+    def _has_entries_on_a_node(self, folder: str, inner_paths: list[str]) -> bool:
+        """Return whether a node has a project's folder as more than the parent of other mounts.
+
+        A node's copy of ./data also creates the folders above it, without their files.
+        """
+        other_entries = set()
+        for name in self._request.paths[folder].entries:
+            entry = f"{folder}/{name}"
+            leads_to_mount = any(is_within(inner, entry) for inner in inner_paths)
+            if not leads_to_mount:
+                other_entries.add(entry)
+        if not other_entries:  # The project's folder has nothing else either.
+            return True
+        return bool(other_entries & self._on_nodes)
+
+    def _send(self, bind: _Bind) -> None:
+        """Replace a mount with a copy of its files, or warn why not. Raises DataError."""
+        path = self._request.paths.get(bind.source)
+        if path and bind.is_writable:
+            self._refuse_copy_over_data(bind)
+        subject = f"service {bind.service} mounts {bind.source}, which no node has"
+        reason = self._why_not_sent(bind, path)
+        if path and not reason:
+            self._sent_files.replace_mount(bind.spec, bind.mount, path)
+            if bind.is_writable:
+                advice = self._advice_for_writable_copy(bind, path)
+                self._plan.warn(f"{bind.at.hide(subject)}, so it gets a read-only copy; {advice}")
             return
-        message = f"{subject}, and which cannot be sent: {error}"
-        if self._is_certain and not self._request.options.detach and homes.replicas(spec) != 0:
-            hint = f"put the files into the image, or {seed}"
-            if not path:
-                hint = "create the path on a node, or use a named volume or a path like ./data"
-            elif path.kind == "missing":
-                hint = "create it in the project; it can be empty"
-            raise DataError(message, at=at, hint=hint)
-        self._plan.warn(at.hide(message))
 
-    def _attach(self, spec: Spec, mount: Spec, path: ProjectPath) -> None:
-        """Replace a mount with its files."""
-        stack, place = self._stack, posixpath.normpath(mount["Target"])
-        container(spec)["Mounts"].remove(mount)
-        inner = [t for t in (*mounts(spec), *file_targets(spec)) if is_within(t, place)]
-        if (
-            path.kind == "folder"
-        ):  # It hides the image's files, and refuses writes that would get lost.
-            container(spec)["Mounts"].append({"Type": "tmpfs", "Target": place, "ReadOnly": True})
-        for file in path.files:
-            target = PurePosixPath(place, file.name)
-            if any(map(target.is_relative_to, inner)):
-                continue
-            if file.is_private:
-                self._secrets.add(target)
-            title, objects = (
-                ("Secret", stack.secrets) if file.is_private else ("Config", stack.configs)
-            )
-            stored = _stored(stack.name, target, file.content)
-            objects += [] if stored in objects else [stored]
-            user, group = (0, 0) if file.mode & 0o004 else file.owner
-            details = {
-                "Name": str(target),
-                "UID": str(user),
-                "GID": str(group),
-                "Mode": file.mode & 0o555,
-            }
-            container(spec).setdefault(f"{title}s", []).append(
-                {f"{title}Name": stored["name"], "File": details}
+        message = f"{subject}, and which cannot be sent: {reason}"
+        waits_for_tasks = not self._request.options.detach and homes.replicas(bind.spec) != 0
+        if self._all_nodes_answer and waits_for_tasks:  # The deployment is certain to fail.
+            raise DataError(message, at=bind.at, hint=_hint_for_unsent(bind, path))
+        self._plan.warn(bind.at.hide(message))
+
+    def _refuse_copy_over_data(self, bind: _Bind) -> None:
+        """Raise DataError if the running service has data with files at a mount's target."""
+        old = self._snapshot.running.get(bind.service)
+        if not old:
+            return
+        old_source = mounts(old).get(bind.target, {}).get("Source")
+        if old_source in self._data and self._snapshot.holders(old_source):
+            raise DataError(
+                f"service {bind.service} would get a read-only copy of {bind.source} in place "
+                f"of its data in {old_source}",
+                at=bind.at,
+                hint=f"mount {old_source} again; or to leave that data behind, add :ro or "
+                + _how_to_seed(bind),
             )
 
-    def _warn_of_exposed(self) -> None:
-        """Name the configs that hold any version of a file that is a secret."""
-        stack = self._stack
-        needed = {config["name"] for config in stack.configs}
-        exposed = {
-            spec["Name"]: str(target)
-            for spec in (row["Spec"] for row in self._snapshot.objects.configs)
-            for target in self._secrets
-            if spec["Name"] not in needed
-            and spec["Name"].startswith(_prefix(stack.name, target))
-            and _stored(stack.name, target, base64.b64decode(spec.get("Data", "")))["name"]
-            == spec["Name"]
-        }
-        if exposed:
-            self._plan.warn(
-                f"an earlier deployment has stored {', '.join(sorted(set(exposed.values())))} as "
-                "readable configs; change the passwords in them, and after this deployment run "
-                f"`provision deploy prune --keep 1 {stack.name}` and, for those that remain, "
-                f"`provision docker config rm {' '.join(sorted(exposed))}`"
-            )
+    def _why_not_sent(self, bind: _Bind, path: ProjectPath | None) -> str:
+        """Return why a mount's files cannot be sent along, or ""."""
+        is_new_service = bind.service not in self._snapshot.running
+        if bind.is_writable and is_new_service and not self._all_nodes_answer:
+            return "it may be data on a node that does not answer"
+        if path is None:
+            return "it is outside of the project"
+        return path.error
+
+    def _advice_for_writable_copy(self, bind: _Bind, path: ProjectPath) -> str:
+        """Return how to end the warning about a writable mount that gets a read-only copy."""
+        other_paths = self._request.paths.keys() - {bind.source}
+        has_inner_mounts = any(is_within(other, bind.source) for other in other_paths)
+        if has_inner_mounts or path.relative == ".":  # It is the project's code, and no data.
+            return "add :ro"
+        return f"add :ro, or {_how_to_seed(bind)}"
 
 
-def _seeded(spec: Row) -> list[str]:
-    return [
-        posixpath.normpath(t.strip()) for t in homes.setting(spec, SEED).split(",") if t.strip()
-    ]
+def _known_data(snapshot: Snapshot) -> set[str]:
+    """Return the sources that are data according to homes, services and the record of usage.
+
+    They need not exist: a developer's files must not replace data that is lost or out of reach.
+    """
+    data: set[str] = set()
+    for home in snapshot.layout.records.values():
+        data.update(home.data)
+    for spec in snapshot.running.values():
+        data.update(homes.data_of(spec, disposable=True))
+    usage = snapshot.usage.get(snapshot.stack)
+    if usage:
+        data.update(usage.nodes)
+    return data
 
 
-def _prefix(stack: str, target: PurePosixPath) -> str:
-    return re.sub(r"[^A-Za-z0-9_.-]", "-", f"{stack}_{target.name}")[:53]
+def _bound_sources(snapshot: Snapshot) -> set[str]:
+    """Return the paths that the services of any stack mount."""
+    sources: set[str] = set()
+    for spec in snapshot.layout.specs.values():
+        sources.update(mount["Source"] for mount in binds(spec))
+    return sources
 
 
-def _stored(stack: str, target: PurePosixPath, content: bytes) -> Spec:
-    version = hashlib.sha256(os.fsencode(f"{stack}\0{target}\0") + content).hexdigest()[:10]
-    body: Spec = {
-        "Labels": {STACK_LABEL: stack, VERSION_LABEL: version},
-        # A swarm refuses empty content, but not a template that gives none.
-        "Data": base64.b64encode(content or b'{{""}}').decode(),
-        **({} if content else {"Templating": {"Name": "golang"}}),
-    }
-    return {"name": f"{_prefix(stack, target)}-{version}", "body": body}
+def _ending(path: ProjectPath) -> str:
+    """Return how a path of the project ends in every checkout, such as /data for ../data."""
+    names = [part for part in path.relative.split("/") if part not in (".", "..")]
+    return "".join(f"/{name}" for name in names)
+
+
+def _seeded_targets(spec: Row) -> list[str]:
+    targets = [target.strip() for target in homes.setting(spec, SEED).split(",")]
+    return [posixpath.normpath(target) for target in targets if target]
+
+
+def _how_to_seed(bind: _Bind) -> str:
+    return f"add the label `{SEED}: {bind.target}` if these files are the first contents of data"
+
+
+def _hint_for_unsent(bind: _Bind, path: ProjectPath | None) -> str:
+    if path is None:
+        return "create the path on a node, or use a named volume or a path like ./data"
+    if path.kind == "missing":
+        return "create it in the project; it can be empty"
+    return f"put the files into the image, or {_how_to_seed(bind)}"

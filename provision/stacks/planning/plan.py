@@ -37,7 +37,11 @@ class Plan:
     @property
     def actions(self) -> list[str]:
         """Return a line for each change. A stack that is as requested has none."""
-        return [line for s in self.steps if s.effects() for line in s.describe().splitlines()]
+        lines = []
+        for step in self.steps:
+            if step.effects():
+                lines += step.describe().splitlines()
+        return lines
 
     def ask(self, question: Question) -> Any:
         """Return the answer to a question, or None while it is open."""
@@ -46,6 +50,7 @@ class Plan:
         return self.snapshot.answers.get(question)
 
     def say(self, line: str) -> None:
+        """Add a line to the notes, unless it is empty or already there."""
         if line and line not in self.notes:
             self.notes.append(line)
 

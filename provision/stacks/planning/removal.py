@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterator
+
 from provision.cluster.images.names import version_name
 from provision.errors import UsageError
 from provision.stacks.planning import objects
@@ -10,7 +12,7 @@ from provision.stacks.planning.plan import Plan
 from provision.stacks.planning.rollout import Rollout
 from provision.stacks.releases import Releases
 from provision.stacks.request import Request
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import Container, Snapshot
 from provision.stacks.specs import image_of, short_name, stack_of
 from provision.stacks.steps.history import Forget
 from provision.stacks.steps.images import RemoveImage
@@ -20,16 +22,19 @@ from provision.stacks.steps.waiting import AwaitRemoval
 
 def plan_removal(snapshot: Snapshot, request: Request) -> Plan:
     """Return the plan that removes a stack. The request has no services."""
-    plan, swarm = Plan(snapshot), snapshot.objects
-    rollout = Rollout(plan, request, Images(plan, request), snapshot.running, ())
-    plan.steps += rollout.steps({}, is_unproven=False)
-    for kind, rows in (
-        ("secrets", swarm.secrets),
-        ("configs", swarm.configs),
-        ("networks", swarm.networks),
-    ):
+    plan = Plan(snapshot)
+    rollout = Rollout(plan, request, Images(plan, request), leaving=snapshot.running, named=())
+    plan.steps += rollout.steps(seeds={}, is_unproven=False)
+    rows_by_kind = {
+        "secrets": snapshot.objects.secrets,
+        "configs": snapshot.objects.configs,
+        "networks": snapshot.objects.networks,
+    }
+    for kind, rows in rows_by_kind.items():
         for row in rows:
-            if stack_of(spec := row.get("Spec", row)) == snapshot.stack:
+            # The Engine lists a network without a Spec, and spells its key "Id".
+            spec = row.get("Spec", row)
+            if stack_of(spec) == snapshot.stack:
                 plan.steps.append(Remove(kind, spec["Name"], row.get("ID") or row["Id"]))
     plan.steps.append(AwaitRemoval())
     return plan
@@ -37,29 +42,58 @@ def plan_removal(snapshot: Snapshot, request: Request) -> Plan:
 
 def plan_pruning(snapshot: Snapshot, keep: int) -> Plan:
     """Return the plan that keeps some releases and their builds. Raises UsageError."""
-    plan, stack = Plan(snapshot), snapshot.stack
     if not (snapshot.live or snapshot.releases.current):
-        raise UsageError(f"there is no stack {stack}", hint="run `provision docker stack ls`")
-    dropped = dict(list(snapshot.releases.by_id.items())[:-keep])
-    plan.steps += [Forget("configs", f"release {r.number}", key) for key, r in dropped.items()]
-    plan.steps.append(objects.expiry(snapshot, None, dropped))
-    releases = Releases(snapshot.objects.configs, "").by_id
-    needed = {image for key in releases.keys() - dropped.keys() for image in releases[key].images}
-    for row in snapshot.objects.services:
-        needed.add(image_of(row["Spec"]))
-        if stack_of(row["Spec"]) != stack:  # Swarm's own rollback may need it.
-            needed.add(image_of(row.get("PreviousSpec") or row["Spec"]))
+        raise UsageError(
+            f"there is no stack {snapshot.stack}", hint="run `provision docker stack ls`"
+        )
+    plan = Plan(snapshot)
+    releases = snapshot.releases.by_id
+    forgotten_ids = list(releases)[:-keep]  # The current release is the last one.
+    for release_id in forgotten_ids:
+        plan.steps.append(Forget("configs", f"release {releases[release_id].number}", release_id))
+    plan.steps.append(objects.expiry(snapshot, None, forgotten_ids))
+
     for node in snapshot.silent:
         plan.warn(f"{node} is down, so it keeps its builds")
-    for tag in sorted(snapshot.images.keys() - {short_name(i.partition("@")[0]) for i in needed}):
-        name = tag.rpartition("-")[0]
-        for node, image in snapshot.images[tag].items():
-            holders = [
-                c for c in snapshot.containers if (c.node, short_name(c.image_name)) == (node, tag)
-            ]
-            # The tag also marks the build that was pushed last as one that no registry has.
-            is_latest = snapshot.images.get(name, {}).get(node) == image
-            is_held = any(c.is_running or c.stack != stack for c in holders)
-            if tag == version_name(name, image.content) and not (is_latest or is_held):
-                plan.steps.append(RemoveImage(node, tag, [c.id for c in holders]))
+    unneeded_tags = snapshot.images.keys() - _needed_tags(snapshot, forgotten_ids)
+    for tag in sorted(unneeded_tags):
+        plan.steps += _remove_build(snapshot, tag)
     return plan
+
+
+def _needed_tags(snapshot: Snapshot, forgotten_ids: Collection[str]) -> set[str]:
+    """Return the images of the services and the remaining releases of all stacks, as tags."""
+    images: set[str] = set()
+    releases_of_all_stacks = Releases(snapshot.objects.configs, "").by_id
+    for release_id, release in releases_of_all_stacks.items():
+        if release_id not in forgotten_ids:
+            images.update(release.images)
+    for row in snapshot.objects.services:
+        images.add(image_of(row["Spec"]))
+        is_of_other_stack = stack_of(row["Spec"]) != snapshot.stack
+        if is_of_other_stack and row.get("PreviousSpec"):  # Swarm's own rollback may need it.
+            images.add(image_of(row["PreviousSpec"]))
+    return {short_name(image.partition("@")[0]) for image in images}
+
+
+def _remove_build(snapshot: Snapshot, tag: str) -> Iterator[RemoveImage]:
+    """Yield a step per node on which a tag is that of a build, and nothing depends on it."""
+    plain_name = tag.rpartition("-")[0]
+    for node, image in snapshot.images[tag].items():
+        if tag != version_name(plain_name, image.content):  # provision has not given this tag.
+            continue
+        # The tag also marks the build that was pushed last as one that no registry has.
+        is_latest_push = snapshot.images.get(plain_name, {}).get(node) == image
+        if is_latest_push:
+            continue
+        containers = _containers_with_image(snapshot, node, tag)
+        if any(container.is_running for container in containers):
+            continue
+        if any(container.stack != snapshot.stack for container in containers):
+            continue
+        yield RemoveImage(node, tag, [container.id for container in containers])
+
+
+def _containers_with_image(snapshot: Snapshot, node: str, tag: str) -> list[Container]:
+    on_node = [container for container in snapshot.containers if container.node == node]
+    return [container for container in on_node if short_name(container.image_name) == tag]

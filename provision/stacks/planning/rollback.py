@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+from collections.abc import Mapping
 from dataclasses import replace
 
 from provision.agent.docker.registries import full_name
@@ -23,31 +24,49 @@ from provision.stacks.steps.images import NameImage
 
 
 def choose(snapshot: Snapshot, number: int | None) -> Release:
-    """Return a release by its number, or else the usual goal. Raises UsageError without one."""
-    history, stack = snapshot.releases, snapshot.stack
-    if (current := history.current) is None:
+    """Return the release to which a rollback goes. Raises UsageError without one.
+
+    Without a number, that is the last release that worked, or the one before if that still runs.
+    """
+    stack = snapshot.stack
+    current = snapshot.releases.current
+    if current is None:
         raise UsageError(
             f"stack {stack} has no release, because no deployment of it was seen to succeed",
             hint=f"run `provision deploy stack {stack}` with files that work",
         )
-    services = copy.deepcopy(current.services)
+    if number:
+        wanted_number = number
+    elif _still_runs(snapshot, current):
+        wanted_number = current.parent
+    else:
+        wanted_number = current.number
+    release = snapshot.releases.by_number.get(wanted_number)
+    if release is None:
+        which = number or f"before release {current.number}, which runs"
+        raise UsageError(
+            f"stack {stack} has no release {which}",
+            hint=f"run `provision deploy releases {stack}` to list the numbers for --to",
+        )
+    return release
+
+
+def _still_runs(snapshot: Snapshot, release: Release) -> bool:
+    """Return whether the last command succeeded, and only jobs differ from a release."""
+    if not snapshot.releases.is_settled:
+        return False
+    # An anonymous volume that has got its name since the release is no difference.
+    services = copy.deepcopy(release.services)
     for name in services.keys() & snapshot.live.keys():
         inherit(services[name], snapshot.live[name])
-    differing = replace(current, services=services).differing(snapshot.live)
-    is_running = history.is_settled and set(differing) <= set(current.jobs)
-    if release := history.by_number.get(
-        number or (current.parent if is_running else current.number)
-    ):
-        return release
-    raise UsageError(
-        f"stack {stack} has no release {number or f'before release {current.number}, which runs'}",
-        hint=f"run `provision deploy releases {stack}` to list the numbers for --to",
-    )
+    differing = replace(release, services=services).differing(snapshot.live)
+    return all(name in release.jobs for name in differing)
 
 
 def stack_of(name: str, release: Release, *, runs_jobs: bool) -> Stack:
     """Return the stack that a rollback deploys."""
-    specs = [spec for n, spec in release.services.items() if runs_jobs or n not in release.jobs]
+    skipped = () if runs_jobs else release.jobs
+    specs = [spec for service, spec in release.services.items() if service not in skipped]
     used = references(specs)
     return Stack(
         name,
@@ -62,38 +81,65 @@ def stack_of(name: str, release: Release, *, runs_jobs: bool) -> Stack:
 
 def plan_rollback(snapshot: Snapshot, request: Request, number: int | None) -> Plan:
     """Return the plan for the result of ``stack_of``. Raises TaskFailed if a build is lost."""
-    plan, release = Plan(snapshot), choose(snapshot, number)
+    plan = Plan(snapshot)
+    release = choose(snapshot, number)
     stack = replace(request.stack, services=copy.deepcopy(request.stack.services))
     plan.say(f"returning to release {release.number} of {release.time}")
-    builds = {
-        image_of(spec): full_name(written_name(spec))
-        for spec in release.services.values()
-        if is_version_of(image_of(spec), written_name(spec))
-    }
-    for image in map(image_of, stack.services):
-        if image in builds and not snapshot.images.get(image):
-            raise TaskFailed(
-                f"nothing was changed, because no node has the build {image} any more",
-                hint="check out the files of that release, and deploy them with --build",
-            )
-        if image not in builds and "@" not in image:
+    builds = _builds_of(release)
+    _check_images(plan, stack, builds)
+    _warn_of_moved_names(plan, builds)
+
+    wanted = [spec["Name"] for spec in stack.services]
+    outdated_jobs = [job for job in release.differing(snapshot.live) if job not in wanted]
+    for job in outdated_jobs:
+        plan.say(f"note: {job} does not run again, and its work stays; --run-jobs runs it")
+    existed_then = [*release.services, *release.others]
+    leaving = [name for name in snapshot.live if name in outdated_jobs or name not in existed_then]
+    images = Images(plan, request)
+    rollout = Rollout(plan, replace(request, stack=stack), images, leaving, named=existed_then)
+    steps = rollout.steps(seeds={}, is_unproven=True)
+
+    plan.steps.append(Select(release.number, is_running=False))
+    plan.steps += [NameImage(version, name) for version, name in builds.items()]
+    plan.steps += steps
+    plan.steps.append(Select(release.number, is_running=True))
+    plan.steps.append(objects.expiry(snapshot, stack))
+    return plan
+
+
+def _builds_of(release: Release) -> dict[str, str]:
+    """Return the plain names of a release's builds, by the builds' own tags."""
+    builds = {}
+    for spec in release.services.values():
+        if is_version_of(image_of(spec), written_name(spec)):
+            builds[image_of(spec)] = full_name(written_name(spec))
+    return builds
+
+
+def _check_images(plan: Plan, stack: Stack, builds: Mapping[str, str]) -> None:
+    """Raise TaskFailed for a build that no node has, and warn of images without a digest."""
+    for spec in stack.services:
+        image = image_of(spec)
+        if image in builds:
+            if not plan.snapshot.images.get(image):
+                raise TaskFailed(
+                    f"nothing was changed, because no node has the build {image} any more",
+                    hint="check out the files of that release, and deploy them with --build",
+                )
+        elif "@" not in image:
             plan.warn(f"the release did not pin {image}, which may now name another version")
-    for other, spec in snapshot.layout.specs.items():
+
+
+def _warn_of_moved_names(plan: Plan, builds: Mapping[str, str]) -> None:
+    """Warn of other stacks' services with a plain name that goes back to an earlier build."""
+    snapshot = plan.snapshot
+    for service, spec in snapshot.layout.specs.items():
+        if service in snapshot.live:
+            continue
         name = full_name(written_name(spec))
-        if other not in snapshot.live and name in builds.values() and image_of(spec) not in builds:
+        runs_other_build = image_of(spec) not in builds
+        if name in builds.values() and runs_other_build:
             plan.warn(
                 f"{name} means this release's build again, also for the next deployment of "
-                f"service {other}; to prevent that, push its build again first"
+                f"service {service}; to prevent that, push its build again first"
             )
-    wanted = [spec["Name"] for spec in stack.services]
-    outdated = [job for job in release.differing(snapshot.live) if job not in wanted]
-    for job in outdated:
-        plan.say(f"note: {job} does not run again, and its work stays; --run-jobs runs it")
-    known = [*release.services, *release.others]
-    surplus = [name for name in snapshot.live if name in outdated or name not in known]
-    rollout = Rollout(plan, replace(request, stack=stack), Images(plan, request), surplus, known)
-    steps = rollout.steps({}, is_unproven=True)
-    plan.steps.append(Select(release.number, False))
-    plan.steps += [*(NameImage(*pair) for pair in builds.items()), *steps]
-    plan.steps += [Select(release.number, True), objects.expiry(snapshot, stack)]
-    return plan

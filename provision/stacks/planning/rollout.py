@@ -5,10 +5,11 @@ from __future__ import annotations
 import copy
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
-from provision.access.homes import constraints, replicas
+from provision.access.homes import replicas
 from provision.agent.docker.registries import registry_of
-from provision.agent.docker.service_state import is_job, needed_retry
+from provision.agent.docker.service_state import is_job
 from provision.agent.docker.stack_specs import mode_conflict
 from provision.cluster.placement.rules import at_home
 from provision.errors import TaskFailed
@@ -17,9 +18,10 @@ from provision.stacks.planning.fitting import warn_of_new_addresses
 from provision.stacks.planning.images import Images, written_name
 from provision.stacks.planning.placement import Placement
 from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.renames import find_renames
+from provision.stacks.planning.service_changes import ServiceChanges, may_end_tasks
 from provision.stacks.request import Request
 from provision.stacks.specs import (
-    STOPPED,
     Row,
     Spec,
     changes,
@@ -34,28 +36,59 @@ from provision.stacks.specs import (
 from provision.stacks.steps import Step
 from provision.stacks.steps.history import Amend
 from provision.stacks.steps.looking import LookAgain
-from provision.stacks.steps.objects import PutService, Remove, SendLogin
+from provision.stacks.steps.objects import SendLogin
 from provision.stacks.steps.waiting import AwaitHealth, AwaitPorts, Fail
 
 
-def stages(
-    names: list[str], dependencies: Mapping[str, Mapping[str, str]]
-) -> list[tuple[list[str], list[str]]]:
-    """Return the stages of a deployment: the services to wait for, and those to deploy then."""
-    needs = {
-        name: [(n, c != "started") for n, c in dependencies.get(name, {}).items() if n in names]
-        for name in names
-    }
+class Stage(NamedTuple):
+    """The services to wait for, and those to deploy then."""
+
+    awaited: list[str]
+    services: list[str]
+
+
+class _PreviousImage(NamedTuple):
+    """The plain and the exact name of an image that a service stops running."""
+
+    plain: str
+    exact: str
+
+
+def stages(names: list[str], dependencies: Mapping[str, Mapping[str, str]]) -> list[Stage]:
+    """Return the stages of a deployment, in order.
+
+    Parameters:
+        dependencies: by service, the services that it depends on, each with the condition.
+    """
+    conditions = {}
+    for name in names:
+        declared = dependencies.get(name, {})
+        conditions[name] = {other: declared[other] for other in declared if other in names}
+    levels = _levels(names, conditions)
+
+    result = []
+    for level in sorted(set(levels.values())):
+        services = [name for name in names if levels[name] == level]
+        awaited = set()
+        for name in services:
+            for other, condition in conditions[name].items():
+                if condition != "started":
+                    awaited.add(other)
+        result.append(Stage(sorted(awaited), services))
+    return result
+
+
+def _levels(names: list[str], conditions: Mapping[str, Mapping[str, str]]) -> dict[str, int]:
+    """Return how many waits come before each service. The condition "started" needs no wait."""
     levels = dict.fromkeys(names, 0)
-    for name in names * len(names):
-        levels[name] = max((levels[other] + waits for other, waits in needs[name]), default=0)
-    groups = [
-        [name for name in names if levels[name] == level] for level in sorted(set(levels.values()))
-    ]
-    return [
-        (sorted({other for name in group for other, waits in needs[name] if waits}), group)
-        for group in groups
-    ]
+    for _ in names:  # No chain of dependencies needs more passes than there are services.
+        for name in names:
+            level = 0
+            for other, condition in conditions[name].items():
+                earliest = levels[other] if condition == "started" else levels[other] + 1
+                level = max(level, earliest)
+            levels[name] = level
+    return levels
 
 
 class Rollout:
@@ -75,254 +108,310 @@ class Rollout:
         leaving: Collection[str],
         named: Collection[str],
     ) -> None:
-        self._plan, self._snapshot, self._request = plan, plan.snapshot, request
-        self._images, self._named, self._timeout = images, named, request.options.timeout
+        self._plan = plan
+        self._snapshot = plan.snapshot
+        self._request = request
+        self._images = images
+        self._named = named
+        self._timeout = request.options.timeout
         self._specs = {spec["Name"]: spec for spec in request.stack.services}
-        self._current = dict(plan.snapshot.running)
-        """The services as they are after the steps so far."""
-        self._restarted: set[str] = set()
-        self._disturbed: set[str] = set()
-        """The services that lose tasks, or get new ones."""
-        orphans = [
-            n for n in self._current if n not in self._specs and (n in leaving or n not in named)
-        ]
-        self._renamed = writers.renames(plan, self._specs, orphans, leaving, request.stack.files)
+        self._services = ServiceChanges(plan)
+        self._previous_images: dict[str, _PreviousImage] = {}
+
+        unwanted = [name for name in plan.snapshot.running if name not in self._specs]
+        orphans = [name for name in unwanted if name in leaving or name not in named]
+        self._renamed = find_renames(plan, self._specs, orphans, leaving, request.stack.files)
         self.leaving = sorted({*leaving, *self._renamed.values()})
-        self._previous: dict[str, tuple[str, str]] = {}
-        """The plain and the exact name of the images that services stop running."""
 
     def steps(self, seeds: Mapping[str, str], *, is_unproven: bool) -> list[Step]:
         """Return the steps. Raises UsageError or TaskFailed for a refusal.
 
         Parameters:
+            seeds: the project's paths with the first contents of the stack's folders, by folder.
             is_unproven: tasks must keep running for a while even without a change.
         """
-        plan, snapshot, stack = self._plan, self._snapshot, self._request.stack
-        for name, spec in self._specs.items():
-            if name in self._current and (reason := mode_conflict(self._current[name], spec)):
-                raise TaskFailed(reason)
+        plan = self._plan
+        stack = self._request.stack
+        self._refuse_changed_modes()
         plan.ends_stack = self._ends_stack()
-        creations = list(objects.creations(snapshot, stack))
-        kept = self._keep_volumes()
+        creations = list(objects.creations(self._snapshot, stack))
+        kept_volumes = self._keep_volumes()
         if plan.questions:  # The data of the services is not known yet.
             return []
-        for name, spec in self._specs.items():
-            volume_options.keep_options(plan, spec, self._renamed.get(name, name))
-            volume_options.warn_of_missing_externals(plan, spec)
-        placement = Placement(plan, kept.copies(), self._renamed)
-        self._specs = placement.place(self._specs)
-        staying = {name: spec for name, spec in self._current.items() if name not in self.leaving}
-        after = staying | self._specs
-        left_behind.name_unused_data(plan, after, self._renamed)
-        rescued = {step.anonymous: step.name for own in kept.moves.values() for step in own}
-        outcome = left_behind.Outcome(after, self._renamed, placement.nodes, rescued)
+        placement = self._place_services(kept_volumes)
+        outcome = self._outcome(placement, kept_volumes)
+        left_behind.name_unused_data(plan, outcome.specs, self._renamed)
 
-        steps: list[Step] = [
-            *self._images.deliveries([*self._specs.values(), *self._pin_previous()]),
-            *usage.record(snapshot, outcome, stack.files),
-        ]
-        moved = [(self._renamed.get(n, n), s.mount) for n, own in kept.moves.items() for s in own]
-        steps += (
-            [Amend(self._previous, (), moved)] if self._specs and (self._previous or moved) else []
-        )
-        steps += [*creations, *(step for own in kept.moves.values() for step in own)]
-        steps += self._settle(placement, seeds)
+        previous_specs = self._pin_previous_images()
+        steps: list[Step] = []
+        steps += self._images.deliveries([*self._specs.values(), *previous_specs])
+        steps += usage.record(self._snapshot, outcome, stack.files)
+        steps += self._amend_releases(kept_volumes)
+        steps += creations
+        steps += kept_volumes.all_moves()
+        steps += self._put_data_in_place(placement, seeds)
         for name in self._specs:
-            steps += self._prepare(name, kept)
-        for awaited, names in stages(list(self._specs), stack.dependencies):
-            if text := placement.why_waiting(awaited):
-                raise TaskFailed(
-                    f"stack {stack.name} is not deployed, because {text}", hint=placement.advice
-                )
-            steps += [self._await(awaited, is_unproven)] if awaited else []
-            for name in names:
-                steps += self._roll_out(name, placement.nodes[name])
+            steps += self._prepare_for_rollback(name, kept_volumes)
+        steps += self._deploy_in_stages(placement, is_unproven)
         for name in self.leaving:
-            steps += self._remove(name)
-        warn_of_new_addresses(plan, stack, self._specs, self._restarted)
-        left_behind.name_unseen_files(plan, replace(outcome, restarted=self._disturbed))
-        if self._request.options.detach or not self._specs:
-            return steps
-        if text := placement.why_waiting(self._specs):
-            return [*steps, Fail(f"stack {stack.name} is deployed, but {text}", placement.advice)]
-        on_host = [
-            name
-            for name, spec in self._specs.items()
-            if any(row["Target"] == "host" for row in spec["TaskTemplate"].get("Networks") or ())
-        ]
-        serving = [
-            n
-            for n, s in self._specs.items()
-            if s.get("EndpointSpec", {}).get("Ports") or n in on_host
-        ]
-        return [
-            *steps,
-            self._await(self._specs, is_unproven),
-            *([LookAgain(snapshot, plan.left_behind)] if plan.diff and snapshot.copies else []),
-            *[AwaitPorts(serving, on_host=on_host)] * bool(serving),
-        ]
+            steps += self._services.remove(name)
+
+        warn_of_new_addresses(plan, stack, self._specs, self._services.restarted)
+        left_behind.name_unseen_files(plan, replace(outcome, restarted=self._services.disturbed))
+        if self._specs and not self._request.options.detach:
+            steps += self._check_result(placement, is_unproven)
+        return steps
+
+    def _former_name(self, name: str) -> str:
+        return self._renamed.get(name, name)
+
+    def _refuse_changed_modes(self) -> None:
+        """Raise TaskFailed if a service would get another mode, which a swarm does not allow."""
+        for name, spec in self._specs.items():
+            if name not in self._snapshot.running:
+                continue
+            reason = mode_conflict(self._snapshot.running[name], spec)
+            if reason:
+                raise TaskFailed(reason)
 
     def _ends_stack(self) -> bool:
+        """Return whether no service goes on, not even under another name or with its image."""
         running = self._snapshot.running
-        if self._renamed or running.keys() - set(self.leaving):
+        if self._renamed:
             return False
-        images = {repository(image_of(spec)) for spec in self._specs.values()}
-        return not any(repository(image_of(spec)) in images for spec in running.values())
+        if any(name not in self.leaving for name in running):
+            return False
+        old_images = {repository(image_of(spec)) for spec in running.values()}
+        new_images = {repository(image_of(spec)) for spec in self._specs.values()}
+        return old_images.isdisjoint(new_images)
 
     def _keep_volumes(self) -> volumes.Volumes:
-        snapshot = self._snapshot
-        kept = volumes.Volumes(self._plan, self._images, self._specs.values())
+        """Name the anonymous volumes of the services that are new, get new tasks or are removed."""
+        live = self._snapshot.live
+        kept_volumes = volumes.Volumes(self._plan, self._images, self._specs.values())
+        # All services get their present volumes first, so that no new volume takes such a name.
         for name, spec in self._specs.items():
-            if old := snapshot.live.get(self._renamed.get(name, name)):
+            old = live.get(self._former_name(name))
+            if old:
                 volumes.inherit(spec, old)
         for name, spec in self._specs.items():
-            if name not in snapshot.live or self._may_end_tasks(spec):
-                kept.keep(spec, self._renamed.get(name, name))
+            if name not in live or may_end_tasks(self._snapshot, spec):
+                kept_volumes.keep(spec, self._former_name(name))
         for name in self.leaving:
-            if name not in self._renamed.values() and replicas(snapshot.live[name]) == 1:
-                kept.keep(copy.deepcopy(snapshot.live[name]), name, is_leaving=True)
-        return kept
+            is_renamed = name in self._renamed.values()
+            if not is_renamed and replicas(live[name]) == 1:
+                kept_volumes.keep(copy.deepcopy(live[name]), name, is_leaving=True)
+        return kept_volumes
 
-    def _may_end_tasks(self, spec: Row) -> bool:
-        paths = changes(self._snapshot.live[spec["Name"]], spec)
-        is_moved = any(path.startswith(("Mode.", "TaskTemplate.")) for path in paths)
-        return is_moved or replaces_tasks(paths) or self._retry(spec["Name"])[1]
+    def _place_services(self, kept_volumes: volumes.Volumes) -> Placement:
+        """Find out where the wanted services have their data, and give them their constraints."""
+        for name, spec in self._specs.items():
+            volume_options.keep_options(self._plan, spec, self._former_name(name))
+            volume_options.warn_of_missing_externals(self._plan, spec)
+        placement = Placement(self._plan, kept_volumes.copies(), self._renamed)
+        self._specs = placement.place(self._specs)
+        return placement
 
-    def _retry(self, name: str) -> tuple[str, bool]:
-        if name in self._snapshot.stopped:
-            return "stopped", True
-        return needed_retry(self._snapshot.services[name], self._snapshot.tasks_of(name))
+    def _outcome(self, placement: Placement, kept_volumes: volumes.Volumes) -> left_behind.Outcome:
+        """Return the stack after the plan, with the services that the plan leaves alone."""
+        running = self._snapshot.running
+        staying = {name: spec for name, spec in running.items() if name not in self.leaving}
+        rescued = {move.anonymous: move.name for move in kept_volumes.all_moves()}
+        return left_behind.Outcome(staying | self._specs, self._renamed, placement.nodes, rescued)
 
-    def _pin_previous(self) -> Iterator[Spec]:
-        """Yield the services that leave an image with a plain name, each with the exact one."""
-        for name, old in self._snapshot.live.items() if self._specs else ():
-            is_left = name in self.leaving or image_of(self._specs.get(name, old)) != image_of(old)
-            if is_left and (exact := self._images.previous(old)):
-                self._previous[name] = image_of(old), exact
+    def _pin_previous_images(self) -> list[Spec]:
+        """Return the services that leave an image with a plain name, each with the exact one."""
+        if not self._specs:  # A removed stack cannot be rolled back.
+            return []
+        pinned_specs = []
+        for name, old in self._snapshot.live.items():
+            gets_other_image = name in self._specs and image_of(self._specs[name]) != image_of(old)
+            if not (gets_other_image or name in self.leaving):
+                continue
+            exact_name = self._images.previous(old)
+            if exact_name:
+                self._previous_images[name] = _PreviousImage(image_of(old), exact_name)
                 spec = copy.deepcopy(old)
-                container(spec)["Image"] = exact
-                yield spec
+                container(spec)["Image"] = exact_name
+                pinned_specs.append(spec)
+        return pinned_specs
 
-    def _settle(self, placement: Placement, seeds: Mapping[str, str]) -> Iterator[Step]:
-        """Yield the steps that put the data in place, and tie the running services to it."""
+    def _amend_releases(self, kept_volumes: volumes.Volumes) -> Iterator[Step]:
+        """Yield the step that gives the releases the exact images and named volumes, if any."""
+        if not self._specs:
+            return
+        named_mounts = []
+        for name, moves in kept_volumes.moves.items():
+            named_mounts += [(self._former_name(name), move.mount) for move in moves]
+        if self._previous_images or named_mounts:
+            yield Amend(self._previous_images, jobs=(), volumes=named_mounts)
+
+    def _put_data_in_place(self, placement: Placement, seeds: Mapping[str, str]) -> Iterator[Step]:
+        """Yield the steps that create folders and homes, and tie the running services to them."""
+        current = self._services.current
         yield from placement.closures
         yield from placement.folders(self._specs, seeds)
-        for step in placement.new_homes:
-            name = step.home.service
+        for set_home in placement.new_homes:
+            name = set_home.home.service
             if name in placement.moving:  # The old version would follow the home, without data.
-                yield from self._stop(name, f"to start it on {step.home.node}")
-            if name in self._current:
-                self._current[name] = at_home(self._current[name])
-            yield step
-        for name in placement.staying.keys() & self._current.keys():
-            pinned = placement.pinned(self._current[name])
-            if changes(self._current[name], pinned):
-                for reason in ("to its node", "for a rollback too"):
-                    yield self._put("Pinned", pinned, reason=reason)
+                yield from self._services.stop(name, f"to start it on {set_home.home.node}")
+            if name in current:  # SetHome adds the constraint to a running service.
+                current[name] = at_home(current[name])
+            yield set_home
+        for name in placement.staying.keys() & current.keys():
+            pinned = placement.pinned(current[name])
+            if changes(current[name], pinned):
+                # The second update puts the pin into the previous Spec, to which Swarm rolls back.
+                yield self._services.put("Pinned", pinned, reason="to its node")
+                yield self._services.put("Pinned", pinned, reason="for a rollback too")
 
-    def _prepare(self, name: str, kept: volumes.Volumes) -> Iterator[Step]:
+    def _prepare_for_rollback(self, name: str, kept_volumes: volumes.Volumes) -> Iterator[Step]:
         """Make the running version one to which Swarm's own rollback can return.
 
         That rollback restores the previous Spec, in which a plain name would mean the new build,
         and an anonymous volume an empty one.
         """
-        old, wanted = self._current.get(name), self._specs[name]
-        if not old or replicas(old) == 0 or is_job(old) or self._snapshot.health(name).is_done:
+        old = self._services.current.get(name)
+        if not old or replicas(old) == 0:
             return
-        spec, exact = copy.deepcopy(old), self._previous.get(name, ("", ""))[1]
-        is_replaced = written_name(old) == written_name(wanted) and exact != image_of(wanted)
-        if exact and is_replaced and "@" not in exact:
-            container(spec)["Image"] = exact
-        for step in kept.moves.get(name, ()):
-            if (mount := mounts(wanted).get(step.target, {})).get("Source") == step.name:
-                put_mount(spec, step.target, mount)
-        if spec != old and replaces_tasks(changes(spec, wanted)):
-            if spec.get("UpdateConfig", {}).get("FailureAction") == "rollback":
-                spec["UpdateConfig"]["FailureAction"] = "pause"
-            yield self._put("Restarted", spec, reason="as it is, to allow a rollback to it")
-            yield AwaitHealth({name: spec}, self._timeout, [name], may_fail=True)
+        if is_job(old) or self._snapshot.health(name).is_done:  # An update would run it again.
+            return
+        wanted = self._specs[name]
+        prepared = copy.deepcopy(old)
+        replaced_build = self._replaced_build(old, wanted)
+        if replaced_build:
+            container(prepared)["Image"] = replaced_build
+        for move in kept_volumes.moves.get(name, ()):
+            wanted_mount = mounts(wanted).get(move.target, {})
+            if wanted_mount.get("Source") == move.name:
+                put_mount(prepared, move.target, wanted_mount)
+        if prepared == old:
+            return
+        if not replaces_tasks(changes(prepared, wanted)):  # The update itself does just this.
+            return
 
-    def _roll_out(self, name: str, nodes: Collection[str]) -> Iterator[Step]:
-        spec, snapshot = self._specs[name], self._snapshot
-        gone = writers.in_the_way(self._plan, spec, self._specs, self.leaving, self._named, nodes)
-        if former := self._renamed.get(name):
-            self._plan.say(
-                f"note: service {name} takes over the data of {former}, after that has stopped"
-            )
-            gone = sorted({*gone, former})
-        # One that was updated before this one has only its old tasks to lose.
-        updated = [other for other in gone if other in self._specs and other in self._plan.diff]
-        gone = [other for other in gone if other not in updated]
-        for other in gone:
-            yield from (
-                self._remove(other)
-                if other in self.leaving
-                else self._stop(other, f"to hand its data to {name}")
-            )
-        numbers = {port["PublishedPort"] for port in ports(spec)}
-        for other in self.leaving:
-            if any(port["PublishedPort"] in numbers for port in ports(snapshot.running[other])):
-                yield from self._remove(other)
-        is_stopped = STOPPED in self._current.get(name, {}).get("Labels", {})
-        if step := self._update(name):
-            yield from writers.handover(
-                snapshot, spec, [*gone, *[name] * is_stopped], updated, self._timeout
-            )
+        # A rollback of this restart would return to the Spec that it is meant to replace.
+        if prepared.get("UpdateConfig", {}).get("FailureAction") == "rollback":
+            prepared["UpdateConfig"]["FailureAction"] = "pause"
+        yield self._services.put(
+            "Restarted", prepared, reason="as it is, to allow a rollback to it"
+        )
+        yield AwaitHealth({name: prepared}, self._timeout, [name], may_fail=True)
+
+    def _replaced_build(self, old: Row, wanted: Row) -> str:
+        """Return the own tag of a running build whose plain name now means another one, or ""."""
+        previous = self._previous_images.get(wanted["Name"])
+        if previous is None or "@" in previous.exact:  # With a digest, it comes from a registry.
+            return ""
+        has_same_name = written_name(old) == written_name(wanted)
+        if has_same_name and previous.exact != image_of(wanted):
+            return previous.exact
+        return ""
+
+    def _deploy_in_stages(self, placement: Placement, is_unproven: bool) -> Iterator[Step]:
+        """Yield the steps for the wanted services, in the order of their dependencies.
+
+        Raises:
+            TaskFailed: a service that others wait for cannot run at its home.
+        """
+        stack = self._request.stack
+        for stage in stages(list(self._specs), stack.dependencies):
+            reason = placement.why_waiting(stage.awaited)
+            if reason:
+                raise TaskFailed(
+                    f"stack {stack.name} is not deployed, because {reason}", hint=placement.advice
+                )
+            if stage.awaited:
+                yield self._await(stage.awaited, is_unproven)
+            for name in stage.services:
+                yield from self._deploy_service(name, placement.nodes[name])
+
+    def _deploy_service(self, name: str, nodes: Collection[str]) -> Iterator[Step]:
+        """Yield the steps that free a service's data and ports, and then create or update it."""
+        spec = self._specs[name]
+        stopped = []
+        updated = []
+        for other in self._earlier_writers(name, nodes):
+            if other in self._specs and other in self._plan.diff:
+                updated.append(other)  # An earlier step has left it only its old tasks to lose.
+                continue
+            stopped.append(other)
+            if other in self.leaving:
+                yield from self._services.remove(other)
+            else:
+                yield from self._services.stop(other, f"to hand its data to {name}")
+        yield from self._free_ports(spec)
+
+        if self._services.is_stopped(name):
+            stopped.append(name)
+        step = self._services.deploy(spec)
+        if step:
+            yield from writers.handover(self._snapshot, spec, stopped, updated, self._timeout)
             yield step
-        elif registry_of(image_of(spec)) in self._request.logins and not (
-            is_job(spec) or snapshot.health(name).finished
-        ):
-            yield SendLogin(name, image_of(spec))  # It would make finished tasks run again.
+        elif self._needs_login(spec):
+            yield SendLogin(name, image_of(spec))
 
-    def _update(self, name: str) -> Step | None:
-        spec, old, diff = self._specs[name], self._current.get(name), self._plan.diff
-        if old is None:
-            diff[name] = {"exists": (False, True)}
-            return self._put("Created", spec)
-        paths, (problem, is_forced) = changes(old, spec), self._retry(name)
-        if not (paths or problem):
-            return None
-        diff[name] = changes(self._snapshot.running[name], spec) or {"state": (problem, "started")}
-        if is_forced or replaces_tasks(paths):
-            self._restarted.add(name)
-        if name in self._restarted or problem or self._changes_tasks(old, spec, paths):
-            self._disturbed.add(name)
-        # A new container already is a new task, and the old version's tasks may still run.
-        is_forced &= not any(".ContainerSpec." in path for path in paths)
-        return self._put("Updated" if paths else "Retried", spec, is_forced=is_forced)
+    def _earlier_writers(self, name: str, nodes: Collection[str]) -> list[str]:
+        """Return the services whose data a service takes over, including its former self."""
+        earlier_writers = writers.in_the_way(
+            self._plan, self._specs[name], self._specs, self.leaving, self._named, nodes
+        )
+        former_name = self._renamed.get(name)
+        if not former_name:
+            return earlier_writers
+        self._plan.say(
+            f"note: service {name} takes over the data of {former_name}, after that has stopped"
+        )
+        return sorted({*earlier_writers, former_name})
 
-    def _changes_tasks(self, old: Row, spec: Row, paths: Collection[str]) -> bool:
-        """Return whether an update that keeps running tasks can end some, or replace ended ones."""
-        if is_job(spec) or (replicas(spec) or 0) < (replicas(old) or 0):
-            return True
-        is_rescheduled = any(path.startswith(("Mode.", "TaskTemplate.")) for path in paths)
-        return is_rescheduled and not self._snapshot.health(spec["Name"]).running
+    def _free_ports(self, spec: Row) -> Iterator[Step]:
+        """Yield the early removal of the leaving services that publish one of a service's ports."""
+        for other in self.leaving:
+            if _published_ports(spec) & _published_ports(self._snapshot.running[other]):
+                yield from self._services.remove(other)
 
-    def _put(self, verb: str, spec: Spec, *, is_forced: bool = False, reason: str = "") -> Step:
-        self._current[spec["Name"]] = spec
-        row = self._snapshot.services.get(spec["Name"])
-        return PutService(verb, row["ID"] if row else "", spec, is_forced, reason)
+    def _needs_login(self, spec: Row) -> bool:
+        """Return whether an unchanged service gets the login for its image's registry."""
+        if registry_of(image_of(spec)) not in self._request.logins:
+            return False
+        # Sending it would make finished tasks run again.
+        return not is_job(spec) and not self._snapshot.health(spec["Name"]).finished
 
-    def _stop(self, name: str, reason: str) -> Iterator[Step]:
-        spec = copy.deepcopy(self._current[name])
-        if STOPPED in spec["Labels"] or is_job(spec):
+    def _check_result(self, placement: Placement, is_unproven: bool) -> Iterator[Step]:
+        """Yield the steps that check the tasks, their mounts and their ports at the end."""
+        reason = placement.why_waiting(self._specs)
+        if reason:
+            stack_name = self._request.stack.name
+            yield Fail(f"stack {stack_name} is deployed, but {reason}", placement.advice)
             return
-        spec["Labels"][STOPPED] = "true"
-        self._disturbed.add(name)
-        if replicas(spec) is None:
-            placement = spec["TaskTemplate"].setdefault("Placement", {})
-            placement["Constraints"] = [*constraints(spec), f"node.labels.{STOPPED}==true"]
-        else:
-            spec["Mode"] = {"Replicated": {"Replicas": 0}}
-        yield self._put("Stopped", spec, reason=reason)
-
-    def _remove(self, name: str) -> Iterator[Step]:
-        if self._current.pop(name, None):
-            self._plan.diff[name] = {"exists": (True, False)}
-            yield Remove("services", name, self._snapshot.services[name]["ID"])
+        yield self._await(self._specs, is_unproven)
+        if self._plan.diff and self._snapshot.copies:
+            yield LookAgain(self._snapshot, self._plan.left_behind)
+        on_host = [name for name, spec in self._specs.items() if _uses_host_network(spec)]
+        serving = [
+            name for name, spec in self._specs.items() if _has_ports(spec) or name in on_host
+        ]
+        if serving:
+            yield AwaitPorts(serving, on_host=on_host)
 
     def _await(self, names: Collection[str], is_unproven: bool) -> Step:
-        needs = (pair for own in self._request.stack.dependencies.values() for pair in own.items())
-        finishing = [name for name, condition in needs if condition == "completed"]
+        """Return the step that waits until services run, or have finished if others need that."""
+        must_finish = []
+        for conditions in self._request.stack.dependencies.values():
+            must_finish += [other for other in conditions if conditions[other] == "completed"]
         specs = {name: self._specs[name] for name in names}
-        return AwaitHealth(specs, self._timeout, list(self._plan.diff), finishing, is_unproven)
+        return AwaitHealth(specs, self._timeout, list(self._plan.diff), must_finish, is_unproven)
+
+
+def _published_ports(spec: Row) -> set[int]:
+    return {port["PublishedPort"] for port in ports(spec)}
+
+
+def _has_ports(spec: Row) -> bool:
+    """Return whether a service publishes ports, also under numbers that Swarm chooses."""
+    return bool(spec.get("EndpointSpec", {}).get("Ports"))
+
+
+def _uses_host_network(spec: Row) -> bool:
+    networks = spec["TaskTemplate"].get("Networks") or ()
+    return any(network["Target"] == "host" for network in networks)

@@ -20,34 +20,44 @@ def record(snapshot: Snapshot, outcome: Outcome, files: Sequence[str]) -> Iterat
         files: the Compose files of a deployment. A rollback has none.
     """
     recorded = snapshot.usage.get(snapshot.stack, Usage(snapshot.stack))
-    origins = {name: own for name, own in recorded.files.items() if name in outcome.specs}
+    files_by_service = {
+        name: earlier for name, earlier in recorded.files.items() if name in outcome.specs
+    }
     for name in outcome.nodes:
+        # The files help to recognize a rename, which only a service with mounts can have.
         if files and mounts(outcome.specs[name]):
-            origins[name] = list(files)
-    usage = Usage(snapshot.stack, _nodes(snapshot, recorded, outcome), origins)
+            files_by_service[name] = list(files)
+    usage = Usage(snapshot.stack, _nodes_by_source(snapshot, recorded, outcome), files_by_service)
     if usage != recorded:
         yield RecordUsage(usage)
 
 
-def _nodes(snapshot: Snapshot, recorded: Usage, outcome: Outcome) -> dict[str, list[str]]:
-    earlier = defaultdict(set, {source: set(own) for source, own in recorded.nodes.items()})
+def _nodes_by_source(snapshot: Snapshot, recorded: Usage, outcome: Outcome) -> dict[str, list[str]]:
+    """Return the nodes that may have files in each source without a home, or can soon get some."""
+    nodes: defaultdict[str, set[str]] = defaultdict(set)
+    for source, past_nodes in _past_nodes(snapshot, recorded).items():
+        nodes[source] = {node for node in past_nodes if _may_have_files(snapshot, node, source)}
+    for name, next_nodes in outcome.nodes.items():
+        for source in _data_without_home(outcome.specs[name]):
+            nodes[source] |= set(next_nodes).difference(snapshot.silent)
+    return {source: sorted(nodes[source]) for source in nodes if nodes[source]}
+
+
+def _past_nodes(snapshot: Snapshot, recorded: Usage) -> dict[str, set[str]]:
+    """Return where each source was used, according to the record and to Swarm's list of tasks."""
+    nodes = {source: set(recorded_nodes) for source, recorded_nodes in recorded.nodes.items()}
     for name, spec in snapshot.running.items():
-        for source in _homeless_data(spec):
-            earlier[source] |= snapshot.nodes_of(name)
-    nodes = defaultdict[str, set[str]](set)
-    for source, own in earlier.items():
-        nodes[source] = {node for node in own if _may_have_files(snapshot, node, source)}
-    for name, own_nodes in outcome.nodes.items():
-        for source in _homeless_data(outcome.specs[name]):
-            nodes[source] |= set(own_nodes).difference(snapshot.silent)
-    return {source: sorted(own) for source, own in nodes.items() if own}
+        for source in _data_without_home(spec):
+            nodes.setdefault(source, set()).update(snapshot.nodes_of(name))
+    return nodes
 
 
-def _homeless_data(spec: Row) -> Collection[str]:
+def _data_without_home(spec: Row) -> Collection[str]:
     return () if has_home(spec) else data_of(spec)
 
 
 def _may_have_files(snapshot: Snapshot, node: str, source: str) -> bool:
+    """Return whether a node has files in a source, or is still in the cluster and cannot tell."""
     if node in snapshot.copies:
         return snapshot.has_files(node, source)
     return node in snapshot.engines or node in snapshot.silent

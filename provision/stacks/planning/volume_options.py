@@ -13,61 +13,80 @@ from provision.stacks.snapshot import Snapshot
 from provision.stacks.specs import Row, Spec, is_external, named_volumes
 
 
-def _source(volume: Row) -> str:
-    return homes.volume_source(volume["Name"], volume["Driver"], volume.get("Options"))
-
-
-def _has_options(volume: Row, mount: Row) -> bool:
-    driver = (mount.get("VolumeOptions") or {}).get("DriverConfig") or {}
-    if volume["Driver"] != "local" and driver.get("Name"):
-        return True  # A plugin may report its name and its options in another form.
-    wanted = (driver.get("Name") or "local", driver.get("Options") or {})
-    return wanted == (volume["Driver"], volume.get("Options") or {})
-
-
 def keep_options(plan: Plan, spec: Spec, former: str) -> None:
     """Label a service with where its volumes really are, and warn if the files say otherwise.
 
     Its mounts stay as they are written, so their options apply once a volume has been removed.
+
+    Parameters:
+        former: the name under which it runs, if it does.
     """
-    snapshot, sources = plan.snapshot, {}
+    snapshot = plan.snapshot
     running = snapshot.running.get(former)
-    known = homes.kept_sources(running) if running else {}
+    labeled_sources = homes.kept_sources(running) if running else {}
+    sources = {}
     for mount in named_volumes(spec):
         name = mount["Source"]
-        if name in known and snapshot.last_node(former) in snapshot.silent:
-            sources[name] = known[name]
+        if name in labeled_sources and snapshot.last_node(former) in snapshot.silent:
+            sources[name] = labeled_sources[name]  # Its node cannot tell, so the label stays.
             continue
         if is_external(mount):  # It asks for no options, and its name leads to its files.
             continue
-        volumes = _existing(snapshot, spec, former, name)
-        differing = [node for node, row in volumes.items() if not _has_options(row, mount)]
+        volumes = _existing_volumes(snapshot, spec, former, name)
+        differing = {node: row for node, row in volumes.items() if not _has_options(row, mount)}
         if not differing:
             continue
-        plan.warn(_describe(name, {node: volumes[node] for node in differing}))
-        real = {_source(row) for row in volumes.values()}
-        if len(real) == 1 and real != {homes.declared_source(mount)}:
-            sources[name] = real.pop()
-        elif known.get(name) in real:  # Further nodes have got the volume with the new options.
-            sources[name] = known[name]
+        plan.warn(_kept_options_warning(name, differing))
+
+        real_sources = {_source(volume) for volume in volumes.values()}
+        do_nodes_agree = len(real_sources) == 1
+        if do_nodes_agree and homes.declared_source(mount) not in real_sources:
+            sources[name] = real_sources.pop()
+        elif labeled_sources.get(name) in real_sources:
+            # Further nodes have got the volume with the new options.
+            sources[name] = labeled_sources[name]
     homes.keep_sources(spec, sources)
 
 
-def _existing(snapshot: Snapshot, spec: Row, former: str, name: str) -> dict[str, Row]:
-    """Return the volumes of one name that a service's next tasks are likely to get, by node."""
-    rows = {node: own[name] for node, own in snapshot.volumes.items() if name in own}
+def _source(volume: Row) -> str:
+    """Return where a node's volume has its files: its name, a bound folder, or "" if remote."""
+    return homes.volume_source(volume["Name"], volume["Driver"], volume.get("Options"))
+
+
+def _has_options(volume: Row, mount: Row) -> bool:
+    """Return whether a node's volume has the driver and the options that a mount asks for."""
+    volume_options = mount.get("VolumeOptions") or {}
+    driver = volume_options.get("DriverConfig") or {}
+    if volume["Driver"] != "local" and driver.get("Name"):
+        return True  # A plugin may report its name and its options in another form.
+    wanted_driver = driver.get("Name") or "local"
+    wanted_options = driver.get("Options") or {}
+    present_options = volume.get("Options") or {}
+    return volume["Driver"] == wanted_driver and present_options == wanted_options
+
+
+def _existing_volumes(snapshot: Snapshot, spec: Row, former: str, name: str) -> dict[str, Row]:
+    """Return the volumes of one name that a service's next tasks are likely to get, by node.
+
+    That is the one at its home. Without a home, those with files count, or else all it can reach.
+    """
+    volumes = {node: rows[name] for node, rows in snapshot.volumes.items() if name in rows}
     running = snapshot.running.get(former)
     if running and homes.has_home(running):
-        home = snapshot.layout.records[former].node
-        return {node: row for node, row in rows.items() if node == home}
-    rows = {node: rows[node] for node in allowed(snapshot.layout, spec) if node in rows}
-    filled = {node: row for node, row in rows.items() if snapshot.has_files(node, _source(row))}
-    return filled or rows
+        home_node = snapshot.layout.records[former].node
+        return {node: volume for node, volume in volumes.items() if node == home_node}
+    reachable = {node: volumes[node] for node in allowed(snapshot.layout, spec) if node in volumes}
+    with_files = {}
+    for node, volume in reachable.items():
+        if snapshot.has_files(node, _source(volume)):
+            with_files[node] = volume
+    return with_files or reachable
 
 
-def _describe(name: str, volumes: dict[str, Row]) -> str:
+def _kept_options_warning(name: str, volumes: dict[str, Row]) -> str:
     # Only a bound folder is shown, because the options of a file server may have a password.
-    folders = sorted({source for source in map(_source, volumes.values()) if source[:1] == "/"})
+    sources = {_source(volume) for volume in volumes.values()}
+    folders = sorted(source for source in sources if source.startswith("/"))
     place = f", and its files stay in {', '.join(folders)}" if folders else ""
     return (
         f"volume {name} on {', '.join(volumes)} keeps its options{place}, because Docker does not "
@@ -77,21 +96,30 @@ def _describe(name: str, volumes: dict[str, Row]) -> str:
 
 def missing_externals(snapshot: Snapshot, spec: Row) -> list[str]:
     """Return a service's external volumes that no node that answers has."""
-    present = {name for own in snapshot.volumes.values() for name in own}
-    names = (mount["Source"] for mount in named_volumes(spec) if is_external(mount))
-    return [name for name in names if name not in present] if snapshot.volumes else []
+    if not snapshot.volumes:  # No node has listed its volumes, so none is known to be missing.
+        return []
+    existing = _volume_names(snapshot)
+    externals = [mount["Source"] for mount in named_volumes(spec) if is_external(mount)]
+    return [name for name in externals if name not in existing]
 
 
 def warn_of_missing_externals(plan: Plan, spec: Row) -> None:
     """Name the external volumes that Swarm creates empty, where `docker compose` would refuse."""
     snapshot = plan.snapshot
-    if snapshot.last_node(spec["Name"]) in snapshot.silent:
+    if snapshot.last_node(spec["Name"]) in snapshot.silent:  # They are probably on that node.
         return
-    present = {name for own in snapshot.volumes.values() for name in own}
     nodes = "no node that answers" if snapshot.silent else "no node"
     for name in missing_externals(snapshot, spec):
-        way = did_you_mean(name, present) or "check its name"
+        advice = did_you_mean(name, _volume_names(snapshot)) or "check its name"
         plan.warn(
             f"{nodes} has the external volume {name}, so service {spec['Name']} starts with an "
-            f"empty one; {way}"
+            f"empty one; {advice}"
         )
+
+
+def _volume_names(snapshot: Snapshot) -> set[str]:
+    """Return the names of the volumes on all nodes that answer."""
+    names: set[str] = set()
+    for volumes in snapshot.volumes.values():
+        names.update(volumes)
+    return names

@@ -1,11 +1,13 @@
-"""Keep anonymous volumes like named ones. Swarm gives each task a new one, and deletes the old."""
+"""Keep anonymous volumes like named ones. Swarm gives each task a new one, and deletes the old.
+
+The section "Anonymous volumes" of docs/data.md has the rules for users.
+"""
 
 from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Iterable, Iterator
-from itertools import count
+from collections.abc import Iterable
 
 from provision.access import homes
 from provision.agent.cluster.survey.stored import may_hold_data
@@ -14,33 +16,57 @@ from provision.errors import UsageError
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.images import Images
 from provision.stacks.planning.plan import Plan
-from provision.stacks.snapshot import AskFiles
+from provision.stacks.snapshot import AskFiles, Container, Image
 from provision.stacks.specs import SCRATCH, Row, Spec, is_disposable, is_within, mounts, put_mount
 from provision.stacks.steps.data import KeepVolume
 
+_DOCKERS_NAME = re.compile("[0-9a-f]{64}")
+"""Matches the name that Docker gives to an anonymous volume."""
+
 
 def _suffix(target: str) -> str:
-    words = re.sub(r"[^A-Za-z0-9]+", "-", target).strip("-")[-40:]
-    return f"_{words}-{hashlib.sha256(target.encode()).hexdigest()[:6]}"
+    """Return how the name of a kept volume ends, such as ``_data-bd4741`` for ``/data``."""
+    words = re.sub(r"[^A-Za-z0-9]+", "-", target).strip("-")
+    digest = hashlib.sha256(target.encode()).hexdigest()
+    return f"_{words[-40:]}-{digest[:6]}"
+
+
+def kept_name(service: str, target: str) -> str:
+    """Return the usual name under which a service's anonymous volume is kept."""
+    return f"{service}{_suffix(target)}"
 
 
 def is_anonymous(mount: Row) -> bool:
-    return mount["Type"] == "volume" and not (mount.get("Source") or mount.get("ReadOnly"))
+    """Return whether a mount is a writable volume without a name."""
+    return mount["Type"] == "volume" and not mount.get("Source") and not mount.get("ReadOnly")
 
 
 def kept_volumes(spec: Row) -> dict[str, Spec]:
     """Return the mounts that stand for anonymous volumes. Their names end with their targets."""
-    return {t: m for t, m in mounts(spec).items() if m.get("Source", "").endswith(_suffix(t))}
+    kept = {}
+    for target, mount in mounts(spec).items():
+        if mount.get("Source", "").endswith(_suffix(target)):
+            kept[target] = mount
+    return kept
+
+
+def _writes_to_disk(mount: Row) -> bool:
+    return mount["Type"] != "tmpfs" and not mount.get("ReadOnly")
 
 
 def _is_below_data(spec: Row, target: str) -> bool:
-    own = mounts(spec)
-    outer = own.get(max((t for t in own if is_within(target, t)), key=len, default=""))
-    if outer is None or target in own or outer["Type"] == "tmpfs" or outer.get("ReadOnly"):
+    """Return whether a path has no mount of its own, and the nearest one around it holds data."""
+    service_mounts = mounts(spec)
+    if target in service_mounts:
         return False
-    return (outer.get("VolumeOptions", {}).get("Labels") or {}).get(
-        homes.SETTING
-    ) != homes.DISPOSABLE
+    outer_targets = [outer for outer in service_mounts if is_within(target, outer)]
+    if not outer_targets:
+        return False
+    nearest_mount = service_mounts[max(outer_targets, key=len)]
+    if not _writes_to_disk(nearest_mount):
+        return False
+    labels = nearest_mount.get("VolumeOptions", {}).get("Labels") or {}
+    return labels.get(homes.SETTING) != homes.DISPOSABLE
 
 
 def is_above_data(spec: Row, target: str) -> bool:
@@ -48,43 +74,61 @@ def is_above_data(spec: Row, target: str) -> bool:
 
     Its user means to keep the image's data, which may lie beside that mount.
     """
-    own = mounts(spec)
-    return target not in own and any(
-        is_within(inner, target)
-        and mount["Type"] != "tmpfs"
-        and may_hold_data(mount.get("Source") or "anonymous")
-        and not (mount.get("ReadOnly") or SCRATCH.fullmatch(inner) or is_disposable(spec, inner))
-        for inner, mount in own.items()
-    )
-
-
-def kept_name(service: str, target: str) -> str:
-    return f"{service}{_suffix(target)}"
+    if target in mounts(spec):
+        return False
+    for inner, mount in mounts(spec).items():
+        if not is_within(inner, target) or not _writes_to_disk(mount):
+            continue
+        if SCRATCH.fullmatch(inner) or is_disposable(spec, inner):
+            continue
+        source = mount.get("Source") or "anonymous"  # A volume without a name counts as well.
+        if may_hold_data(source):
+            return True
+    return False
 
 
 def holds_data(spec: Row, target: str) -> bool:
     """Return whether the next update of a running service would keep an anonymous volume."""
-    is_declared = target in mounts(spec) and is_carried_over(spec)
-    return not SCRATCH.fullmatch(target) and (is_declared or _is_below_data(spec, target))
+    if SCRATCH.fullmatch(target):
+        return False
+    # A service that is not carried over already has a name for each declared volume to keep.
+    is_declared_and_undecided = target in mounts(spec) and is_carried_over(spec)
+    return is_declared_and_undecided or _is_below_data(spec, target)
 
 
 def _is_abandoned(old: Row, new: Row, target: str) -> bool:
     """Return whether an anonymous volume may hold data that a new mount, or none, leaves behind."""
-    mount = mounts(new).get(target)
-    if SCRATCH.fullmatch(target) or (mount and is_anonymous(mount)):
+    if SCRATCH.fullmatch(target):
         return False
+    new_mount = mounts(new).get(target)
+    if new_mount:
+        return not is_anonymous(new_mount)
+    if target in mounts(old) or _is_below_data(old, target):
+        return True
     # Until its first update, nobody may have read the note about an image's other volumes.
-    is_unwarned = is_carried_over(old) and not is_carried_over(new) and homes.replicas(old) == 1
-    return bool(mount) or target in mounts(old) or _is_below_data(old, target) or is_unwarned
+    is_first_update = is_carried_over(old) and not is_carried_over(new)
+    return is_first_update and homes.replicas(old) == 1
 
 
 def inherit(spec: Spec, old: Row) -> None:
     """Give a service the volumes that it has, or that it had under its former name."""
-    for target, mount in sorted(kept_volumes(old).items()):
-        own = mounts(spec).get(target)
-        is_with_data = _is_below_data(spec, target) or is_above_data(spec, target)
-        if is_anonymous(own) if own else is_with_data:
-            put_mount(spec, target, mount)
+    for target, kept_mount in sorted(kept_volumes(old).items()):
+        wanted_mount = mounts(spec).get(target)
+        if wanted_mount:
+            still_needs_it = is_anonymous(wanted_mount)
+        else:  # It stands for a VOLUME of the image.
+            still_needs_it = _is_below_data(spec, target) or is_above_data(spec, target)
+        if still_needs_it:
+            put_mount(spec, target, kept_mount)
+
+
+def _is_or_was_single(spec: Row, old: Row | None) -> bool:
+    """Return whether a service has at most one replica, or has had its data on one node so far."""
+    if homes.replicas(spec) in (0, 1):
+        return True
+    if not old:
+        return False
+    return homes.replicas(old) == 1 or homes.has_home(old)
 
 
 class Volumes:
@@ -95,9 +139,25 @@ class Volumes:
     """
 
     def __init__(self, plan: Plan, images: Images, specs: Iterable[Row]) -> None:
-        self._plan, self._snapshot, self._images = plan, plan.snapshot, images
+        self._plan = plan
+        self._snapshot = plan.snapshot
+        self._images = images
         self._specs = list(specs)
         self.moves: dict[str, list[KeepVolume]] = {}
+
+    def all_moves(self) -> list[KeepVolume]:
+        """Return the moves of all services."""
+        moves = []
+        for service_moves in self.moves.values():
+            moves += service_moves
+        return moves
+
+    def copies(self) -> homes.Copies:
+        """Return the data of the nodes as it is after the moves."""
+        copies = {node: dict(node_copies) for node, node_copies in self._snapshot.copies.items()}
+        for move in self.all_moves():
+            copies[move.node][move.name] = copies[move.node][move.anonymous]
+        return copies
 
     def keep(self, spec: Spec, former: str, *, is_leaving: bool = False) -> None:
         """Name the anonymous volumes of a service whose tasks are new or about to end.
@@ -106,152 +166,221 @@ class Volumes:
             former: the name under which it runs, if it does.
             is_leaving: it is removed, so only the files that can be reached are kept.
         """
-        name, old = spec["Name"], self._snapshot.running.get(former)
+        name = spec["Name"]
         if homes.setting(spec, homes.SETTING) == homes.DISPOSABLE:
             return
-        if is_leaving and not any(
-            c.node in self._snapshot.copies for c in self._snapshot.containers_of(name)
-        ):
+        if is_leaving and not self._has_reachable_container(name):
             return
-        is_single = homes.replicas(spec) in (0, 1) or bool(
-            old and (homes.replicas(old) == 1 or homes.has_home(old))
-        )
-        for target in list(self._unkept(spec, is_new=old is None)):
-            recorded = self._recorded(name, target) or ("" if old else self._left(spec, target))
-            if not (is_single or recorded):
+        old = self._snapshot.running.get(former)
+        for target in self._targets_to_keep(spec, is_new=old is None):
+            volume = self._recorded_volume(name, target)
+            if not volume and not old:
+                volume = self._volume_of_removed_service(spec, target)
+            if not volume and _is_or_was_single(spec, old):
+                # After an interrupted rename, any next deployment finds it under the former name.
+                volume = self._unused_name(former, target)
+            if volume:
+                self._mount(spec, target, volume)
+            else:
                 self._plan.warn(
                     f"each task of service {name} starts with an empty {target}, because only a "
                     "single replica keeps an anonymous volume; give the volume a name to keep it"
                 )
-                continue
-            mount = mounts(spec).get(target, {"Type": "volume", "Target": target})
-            options = {
-                **mount.get("VolumeOptions", {}),
-                "Labels": {STACK_LABEL: self._snapshot.stack},
-            }
-            # After an interrupted rename, any next deployment finds it under the former name.
-            source = recorded or self._new_name(former, target)
-            put_mount(spec, target, {**mount, "Source": source, "VolumeOptions": options})
-            self._plan.say(f"note: service {name} keeps {target} in volume {source}")
         if old:
-            self.moves[name] = list(self._rescue(spec, old))
+            self._require_last_node(spec, old)
+            self.moves[name] = self._rescue(spec, old)
 
-    def _unkept(self, spec: Row, *, is_new: bool) -> Iterator[str]:
-        own = mounts(spec)
-        has_data = any(not m.get("ReadOnly") and m["Type"] != "tmpfs" for m in own.values())
-        image = self._images.details(spec, pulls=True) if has_data else None
-        for target in image.volumes if image else ():
-            if SCRATCH.fullmatch(target):
-                continue
-            # Above a mount, an image's own files are its program, which each update has to renew.
-            if _is_below_data(spec, target) or (
-                is_above_data(spec, target) and not self._image_fills(spec, target)
-            ):
-                yield target
-        for target, mount in own.items():
+    def _has_reachable_container(self, service: str) -> bool:
+        containers = self._snapshot.containers_of(service)
+        return any(container.node in self._snapshot.copies for container in containers)
+
+    def _mount(self, spec: Spec, target: str, volume: str) -> None:
+        """Mount a named volume of the stack in place of an anonymous one, and tell the user."""
+        mount = mounts(spec).get(target, {"Type": "volume", "Target": target})
+        options = {**mount.get("VolumeOptions", {}), "Labels": {STACK_LABEL: self._snapshot.stack}}
+        put_mount(spec, target, {**mount, "Source": volume, "VolumeOptions": options})
+        self._plan.say(f"note: service {spec['Name']} keeps {target} in volume {volume}")
+
+    def _targets_to_keep(self, spec: Row, *, is_new: bool) -> list[str]:
+        """Return the targets of a service's anonymous volumes that count as data."""
+        if not any(_writes_to_disk(mount) for mount in mounts(spec).values()):
+            return []  # Without any data, its image need not be pulled to read its VOLUMEs.
+        image = self._images.details(spec, pulls=True)
+        targets = []
+        if image:
+            targets += [target for target in image.volumes if self._is_data_volume(spec, target)]
+        for target, mount in mounts(spec).items():
             if not is_anonymous(mount) or SCRATCH.fullmatch(target):
                 continue
-            # An image that declares a volume expects its files to change there.
-            may_fill = (
-                image
-                and target not in image.volumes
-                and not mount.get("VolumeOptions", {}).get("NoCopy")
-            )
-            if not (may_fill and self._image_fills(spec, target)):
-                yield target
+            if not self._shows_files_of_image(spec, target, image):
+                targets.append(target)
             elif is_new:
                 self._plan.say(
                     f"note: each task of service {spec['Name']} gets {target} from its image; if "
                     "that is data, give the volume a name"
                 )
+        return targets
 
-    def _image_fills(self, spec: Row, target: str) -> bool:
+    def _is_data_volume(self, spec: Row, target: str) -> bool:
+        """Return whether a ``VOLUME`` of a service's image belongs to the data that it mounts."""
+        if SCRATCH.fullmatch(target):
+            return False
+        if _is_below_data(spec, target):
+            return True
+        # Above a mount, an image's own files are its program, which each update has to renew.
+        return is_above_data(spec, target) and not self._image_has_files(spec, target)
+
+    def _shows_files_of_image(self, spec: Row, target: str, image: Image | None) -> bool:
+        """Return whether an anonymous mount only serves to get a folder of the image."""
+        if image is None:
+            return False
+        if target in image.volumes:  # An image that declares a volume expects changes there.
+            return False
+        if mounts(spec)[target].get("VolumeOptions", {}).get("NoCopy"):
+            return False
+        return self._image_has_files(spec, target)
+
+    def _image_has_files(self, spec: Row, target: str) -> bool:
         return bool(self._plan.ask(AskFiles(self._images.present_name(spec), target)))
 
-    def _recorded(self, service: str, target: str) -> str:
+    def _recorded_volume(self, service: str, target: str) -> str:
         """Return the volume that a service's home has for a target, or ""."""
         home = self._snapshot.layout.records.get(service)
-        names = (s for s in (home.data if home else ()) if s.endswith(_suffix(target)))
-        return next((name for name in names if self._is_free(name, service)), "")
+        if home is None:
+            return ""
+        for source in home.data:
+            if source.endswith(_suffix(target)) and self._is_free(source, service):
+                return source
+        return ""
 
-    def _left(self, spec: Row, target: str) -> str:
-        """Return the volume that a removed service had below the same data, or name its like."""
-        snapshot, name = self._snapshot, spec["Name"]
-        left = {
-            (volume, bool(homes.data_of(spec).keys() & {*home.data}))
-            for service, home in snapshot.layout.records.items()
-            if service.startswith(f"{snapshot.stack}_") and service not in snapshot.layout.specs
-            if all(other["Name"] != service for other in self._specs)
-            if snapshot.holders(volume := self._recorded(service, target))
-        }
-        if len(own := [volume for volume, is_below in left if is_below]) == 1:
-            return own[0]
-        if others := sorted({volume for volume, _ in left} - {self._new_name(name, target)}):
+    def _volume_of_removed_service(self, spec: Row, target: str) -> str:
+        """Return the one volume that a removed service with the same data had at a target, or "".
+
+        Without such a volume, warn of those that other removed services had there.
+        """
+        name = spec["Name"]
+        volumes = set()
+        volumes_beside_same_data = set()
+        for service, home in self._snapshot.layout.records.items():
+            if not self._is_removed_from_stack(service):
+                continue
+            volume = self._recorded_volume(service, target)
+            if not self._snapshot.holders(volume):
+                continue
+            volumes.add(volume)
+            if any(source in home.data for source in homes.data_of(spec)):
+                volumes_beside_same_data.add(volume)
+        if len(volumes_beside_same_data) == 1:
+            return volumes_beside_same_data.pop()
+
+        volumes.discard(self._unused_name(name, target))  # The service gets this one by its name.
+        if volumes:
             self._plan.warn(
                 f"service {name} does not get the files that removed services had in {target}; "
-                f"to use them, mount the volume {' or '.join(others)} there"
+                f"to use them, mount the volume {' or '.join(sorted(volumes))} there"
             )
         return ""
 
-    def _new_name(self, service: str, target: str) -> str:
-        names = (f"{service}{f'-{n}' * (n > 1)}{_suffix(target)}" for n in count(1))
-        return next(name for name in names if self._is_free(name, service))
+    def _is_removed_from_stack(self, service: str) -> bool:
+        """Return whether a name is of this stack, but neither the swarm nor the plan has it."""
+        if not service.startswith(f"{self._snapshot.stack}_"):
+            return False
+        if service in self._snapshot.layout.specs:
+            return False
+        return all(spec["Name"] != service for spec in self._specs)
+
+    def _unused_name(self, service: str, target: str) -> str:
+        """Return the usual name of a kept volume, with a number if another service has that."""
+        volume = kept_name(service, target)
+        number = 1
+        while not self._is_free(volume, service):
+            number += 1
+            volume = kept_name(f"{service}-{number}", target)
+        return volume
 
     def _is_free(self, volume: str, service: str) -> bool:
         """Return whether no other service has a volume. A renamed one keeps the old name's."""
-        others = (
-            s for s in (*self._specs, *self._snapshot.running.values()) if s["Name"] != service
-        )
-        return all(m.get("Source") != volume for spec in others for m in mounts(spec).values())
+        for spec in (*self._specs, *self._snapshot.running.values()):
+            if spec["Name"] == service:
+                continue
+            if any(mount.get("Source") == volume for mount in mounts(spec).values()):
+                return False
+        return True
 
-    def _rescue(self, spec: Row, old: Row) -> Iterator[KeepVolume]:
-        """Yield the steps that move the files of a running service's anonymous volumes."""
-        snapshot, name, before = self._snapshot, old["Name"], mounts(old)
-        last = snapshot.last_node(name)
-        awaited = [t for t in kept_volumes(spec) if not before.get(t, {}).get("Source")]
-        awaited += [
-            target
-            for target, mount in before.items()
-            if is_anonymous(mount) and mounts(spec).get(target) != mount
-        ]
-        if last and awaited and not (last in snapshot.engines and last in snapshot.copies):
+    def _require_last_node(self, spec: Row, old: Row) -> None:
+        """Raise UsageError if files have to be rescued on a node that does not answer."""
+        snapshot = self._snapshot
+        name = old["Name"]
+        last_node = snapshot.last_node(name)
+        if not last_node:
+            return
+        if last_node in snapshot.engines and last_node in snapshot.copies:
+            return
+        targets = _changed_anonymous_targets(old, spec)
+        if targets:
             raise UsageError(
-                f"nothing was changed, because service {name} may have data in {awaited[0]} on "
-                f"{last}, which does not answer",
+                f"nothing was changed, because service {name} may have data in {targets[0]} on "
+                f"{last_node}, which does not answer",
                 hint=f"run `provision status` to repair that node, or add the label "
                 f"`{homes.SETTING}: {homes.DISPOSABLE}` to the service",
             )
-        for task in snapshot.containers_of(name)[:1]:
-            for target, source in task.sources.items():
-                if not re.fullmatch("[0-9a-f]{64}", source) or task.node not in snapshot.holders(
-                    source
-                ):
-                    continue
-                mount = mounts(spec).get(target, {})
-                if source in (mount.get("Source"), before.get(target, {}).get("Source")):
-                    continue
-                labels = homes.data_of(spec).get(mount.get("Source", ""))
-                if (
-                    labels is not None
-                    and mount["Type"] == "volume"
-                    and not snapshot.holders(mount["Source"])
-                ):
-                    yield KeepVolume(task.node, source, mount["Source"], labels, target)
-                elif _is_abandoned(old, spec, target):
-                    spare = f"{name}-{source[:8]}{_suffix(target)}"
-                    self._plan.leave(
-                        source,
-                        [task.node],
-                        f"warning: the files in {target} of service {name} stay behind in volume "
-                        f"{spare} on {task.node}",
-                    )
-                    yield KeepVolume(
-                        task.node, source, spare, {STACK_LABEL: snapshot.stack}, target
-                    )
 
-    def copies(self) -> homes.Copies:
-        """Return the data of the nodes as it is after the moves."""
-        copies = {node: dict(own) for node, own in self._snapshot.copies.items()}
-        for step in (step for steps in self.moves.values() for step in steps):
-            copies[step.node][step.name] = copies[step.node][step.anonymous]
-        return copies
+    def _rescue(self, spec: Row, old: Row) -> list[KeepVolume]:
+        """Return the steps that move the files in the anonymous volumes of the first replica."""
+        containers = self._snapshot.containers_of(old["Name"])
+        if not containers:
+            return []
+        first_replica = containers[0]
+        moves = []
+        for target in first_replica.sources:
+            move = self._rescue_target(spec, old, first_replica, target)
+            if move:
+                moves.append(move)
+        return moves
+
+    def _rescue_target(
+        self, spec: Row, old: Row, container: Container, target: str
+    ) -> KeepVolume | None:
+        """Return the step that saves a container's files at a target, if they need one.
+
+        They go to the volume that the service now mounts there, or else to a separate one.
+        """
+        snapshot = self._snapshot
+        node = container.node
+        source = container.sources[target]
+        if not _DOCKERS_NAME.fullmatch(source) or not snapshot.has_files(node, source):
+            return None
+        new_mount = mounts(spec).get(target, {})
+        new_source = new_mount.get("Source", "")
+        old_source = mounts(old).get(target, {}).get("Source")
+        if source in (new_source, old_source):  # The user mounts it by Docker's name.
+            return None
+
+        data = homes.data_of(spec)
+        is_data_volume = new_source in data and new_mount["Type"] == "volume"
+        if is_data_volume and not snapshot.holders(new_source):
+            return KeepVolume(node, source, new_source, data[new_source], target)
+        if not _is_abandoned(old, spec, target):
+            return None
+        separate_volume = kept_name(f"{old['Name']}-{source[:8]}", target)
+        self._plan.leave(
+            source,
+            [node],
+            f"warning: the files in {target} of service {old['Name']} stay behind in volume "
+            f"{separate_volume} on {node}",
+        )
+        return KeepVolume(node, source, separate_volume, {STACK_LABEL: snapshot.stack}, target)
+
+
+def _changed_anonymous_targets(old: Row, new: Row) -> list[str]:
+    """Return the targets at which an update names, replaces or removes an anonymous volume."""
+    old_mounts = mounts(old)
+    targets = []
+    for target in kept_volumes(new):
+        had_name = bool(old_mounts.get(target, {}).get("Source"))
+        if not had_name:
+            targets.append(target)
+    for target, old_mount in old_mounts.items():
+        if is_anonymous(old_mount) and mounts(new).get(target) != old_mount:
+            targets.append(target)
+    return targets

@@ -7,7 +7,9 @@ import pytest
 from provision.access.homes import Copy, Home, constraint, constraints, data_of
 from provision.errors import UsageError
 from provision.stacks.planning.carry_over import LABEL, READING
-from provision.stacks.planning.placement import Placement, choose, needs_home
+from provision.stacks.planning.home_rules import needs_home
+from provision.stacks.planning.node_choice import choose
+from provision.stacks.planning.placement import Placement
 from provision.stacks.planning.plan import Plan
 from tests.unit.compose.support import load
 from tests.unit.stacks.snapshots import snapshot

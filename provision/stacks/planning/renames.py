@@ -1,0 +1,175 @@
+"""Recognize a new service as the new name of one that the files lack.
+
+The first table of "Renames and shared data" in docs/reference/compose.md has the rules for users.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+
+from provision.errors import UsageError
+from provision.stacks.planning import writers
+from provision.stacks.planning.plan import Plan
+from provision.stacks.snapshot import Snapshot
+from provision.stacks.specs import Row, changes, container, mounts
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class _Similarity:
+    """How alike a new and an old service are. The first field that differs decides.
+
+    Parameters:
+        named_targets: the number of targets at which both have the same volume or path.
+        targets: that number, with the targets at which both have anonymous volumes.
+        closeness: the number of settings that differ, negated so that fewer ones rank higher.
+    """
+
+    named_targets: int
+    has_same_image: bool
+    targets: int
+    closeness: int
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class _Candidate:
+    """A possible rename. Among equally similar ones, the names decide."""
+
+    similarity: _Similarity
+    new_name: str
+    old_name: str
+
+    def shares_service_with(self, other: _Candidate) -> bool:
+        return self.new_name == other.new_name or self.old_name == other.old_name
+
+
+def find_renames(
+    plan: Plan,
+    specs: Mapping[str, Row],
+    orphans: Collection[str],
+    leaving: Collection[str],
+    files: Sequence[str],
+) -> dict[str, str]:
+    """Return the former name of each new service that continues one which the files lack.
+
+    Parameters:
+        specs: the wanted services.
+        orphans: the running services that the files lack.
+        leaving: the services that the command removes anyway, as with --prune.
+        files: the names of the Compose files.
+
+    Raises:
+        UsageError: it is unclear whose anonymous volumes a service gets.
+    """
+    snapshot = plan.snapshot
+    candidates = []
+    for new_name in specs.keys() - snapshot.running.keys():
+        new = specs[new_name]
+        if writers.is_shared(new):
+            continue
+        for old_name in orphans:
+            old = snapshot.live[old_name]
+            if _can_be_rename(plan, new, old, files, is_leaving=old_name in leaving):
+                candidates.append(_Candidate(_similarity(snapshot, new, old), new_name, old_name))
+    return _pick_most_similar(snapshot, candidates)
+
+
+def _can_be_rename(
+    plan: Plan, new: Row, old: Row, files: Sequence[str], *, is_leaving: bool
+) -> bool:
+    """Return whether a new service has enough in common with an old one to take its place."""
+    snapshot = plan.snapshot
+    common_targets = writers.common_targets(snapshot, new, old)
+    has_its_data = bool(common_targets or writers.common_data(snapshot, new, old))
+    has_its_image_and_data = writers.has_same_image(new, old) and has_its_data
+    if is_leaving:
+        has_its_data_at_same_target = any(common_targets.values())  # Anonymous ones are "".
+        return has_its_image_and_data or has_its_data_at_same_target
+    return has_its_image_and_data and _must_replace(plan, new, old, files)
+
+
+def _must_replace(plan: Plan, new: Row, old: Row, files: Sequence[str]) -> bool:
+    """Return whether a new service replaces one that the user has not asked to remove.
+
+    A web server and its worker often share an image and a volume, so these prove nothing.
+    """
+    if not writers.runs_same_command(new, old):
+        return False
+    if _is_edited_name(plan.snapshot, new, old, files):
+        return True
+    common_data = writers.common_data(plan.snapshot, new, old)
+    if not common_data:
+        return False
+    return bool(writers.open_files(plan, old, common_data))
+
+
+def _is_edited_name(snapshot: Snapshot, new: Row, old: Row, files: Sequence[str]) -> bool:
+    """Return whether the files that deployed a service now have it under another name.
+
+    Without a record of those files, they count as the same ones.
+    """
+    usage = snapshot.usage.get(snapshot.stack)
+    earlier_files = usage.files.get(old["Name"], files) if usage else files
+    has_same_files = list(earlier_files) == list(files)
+    return has_same_files and _environment(new) == _environment(old)
+
+
+def _environment(spec: Row) -> list[str]:
+    return sorted(container(spec).get("Env") or ())
+
+
+def _similarity(snapshot: Snapshot, new: Row, old: Row) -> _Similarity:
+    common_targets = writers.common_targets(snapshot, new, old)
+    named_targets = [target for target, source in common_targets.items() if source]
+    return _Similarity(
+        named_targets=len(named_targets),
+        has_same_image=writers.has_same_image(new, old),
+        targets=len(common_targets),
+        closeness=-len(changes(old, new)),
+    )
+
+
+def _pick_most_similar(snapshot: Snapshot, candidates: list[_Candidate]) -> dict[str, str]:
+    """Return former names by new name, each service in at most one pair. Raises UsageError."""
+    former_names = {}
+    while candidates:
+        best = max(candidates)
+        rivals = [other for other in candidates if other.shares_service_with(best)]
+        _refuse_risky_tie(snapshot, best, rivals)
+        former_names[best.new_name] = best.old_name
+        candidates = [other for other in candidates if other not in rivals]
+    return former_names
+
+
+def _refuse_risky_tie(snapshot: Snapshot, best: _Candidate, rivals: list[_Candidate]) -> None:
+    """Raise UsageError if a wrong guess could give a service another one's anonymous volume.
+
+    Parameters:
+        rivals: the candidates that share a service with the best one, including itself.
+    """
+    tied = [rival for rival in rivals if rival.similarity == best.similarity]
+    if len(tied) == 1:
+        return
+    if any(_may_have_anonymous_files(snapshot, rival.old_name) for rival in rivals):
+        raise UsageError(
+            f"nothing was changed, because it is unclear whether {best.new_name} is the new name "
+            f"of service {best.old_name}, which has an anonymous volume",
+            hint="rename or add one service per deployment",
+        )
+
+
+def _may_have_anonymous_files(snapshot: Snapshot, service: str) -> bool:
+    """Return whether a service has an anonymous volume that is not known to be empty."""
+    spec = snapshot.live[service]
+    targets = [target for target, source in writers.data_targets(spec).items() if not source]
+    if not targets:
+        return False
+    nodes = writers.possible_nodes(snapshot, snapshot.running[service])
+    if any(node not in snapshot.copies for node in nodes):
+        return True
+
+    # The Spec names a volume that provision keeps, and a container one that Docker has named.
+    volumes = [mounts(spec)[target].get("Source", "") for target in targets]
+    for task in snapshot.containers_of(service):
+        volumes += [task.sources[target] for target in targets if target in task.sources]
+    return any(snapshot.holders(volume) for volume in volumes)

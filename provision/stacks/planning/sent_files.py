@@ -1,0 +1,122 @@
+"""Turn mounted files of a project into configs and secrets.
+
+These reach every node, and belong to releases and backups.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import os
+import posixpath
+import re
+import stat
+from pathlib import PurePosixPath
+
+from provision.agent.docker.stack_parts import VERSION_LABEL
+from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.compose.stack import Stack
+from provision.stacks.planning.plan import Plan
+from provision.stacks.request import ProjectFile, ProjectPath
+from provision.stacks.specs import Row, Spec, container, file_targets, is_within, mounts
+
+_READ_AND_EXECUTE = 0o555
+_MAX_PREFIX = 53
+"""With a hyphen and a version of 10 digits, a name has the 64 characters that a swarm allows."""
+
+
+class SentFiles:
+    """The files that one plan sends along. It changes the stack that it gets."""
+
+    def __init__(self, plan: Plan, stack: Stack) -> None:
+        self._plan = plan
+        self._stack = stack
+        self._private_targets: set[PurePosixPath] = set()
+
+    def replace_mount(self, spec: Spec, mount: Spec, path: ProjectPath) -> None:
+        """Replace a service's mount with the files of a project's path."""
+        mount_target = posixpath.normpath(mount["Target"])
+        container(spec)["Mounts"].remove(mount)
+        other_targets = [*mounts(spec), *file_targets(spec)]
+        inner_targets = [other for other in other_targets if is_within(other, mount_target)]
+        if path.kind == "folder":
+            # This hides the image's files, and refuses writes that would get lost.
+            empty_folder = {"Type": "tmpfs", "Target": mount_target, "ReadOnly": True}
+            container(spec)["Mounts"].append(empty_folder)
+        for file in path.files:
+            target = PurePosixPath(mount_target, file.name)
+            is_covered = any(target.is_relative_to(inner) for inner in inner_targets)
+            if not is_covered:
+                self._add_file(spec, target, file)
+
+    def _add_file(self, spec: Spec, target: PurePosixPath, file: ProjectFile) -> None:
+        """Give a service a private file as a secret, and any other one as a config."""
+        if file.is_private:
+            self._private_targets.add(target)
+            kind = "Secret"
+            declared = self._stack.secrets
+        else:
+            kind = "Config"
+            declared = self._stack.configs
+        declaration = _declaration(self._stack.name, target, file.content)
+        if declaration not in declared:
+            declared.append(declaration)
+        reference = {f"{kind}Name": declaration["name"], "File": _file_settings(target, file)}
+        container(spec).setdefault(f"{kind}s", []).append(reference)
+
+    def warn_of_exposed_secrets(self) -> None:
+        """Name the configs that hold any version of a file that is now a secret."""
+        stack = self._stack
+        needed = {config["name"] for config in stack.configs}
+        exposed = {}  # The file's target, by the config's name.
+        for row in self._plan.snapshot.objects.configs:
+            config = row["Spec"]
+            if config["Name"] in needed:
+                continue
+            for target in self._private_targets:
+                if _is_copy_of(config, stack.name, target):
+                    exposed[config["Name"]] = str(target)
+        if exposed:
+            targets = sorted(set(exposed.values()))
+            self._plan.warn(
+                f"an earlier deployment has stored {', '.join(targets)} as "
+                "readable configs; change the passwords in them, and after this deployment run "
+                f"`provision deploy prune --keep 1 {stack.name}` and, for those that remain, "
+                f"`provision docker config rm {' '.join(sorted(exposed))}`"
+            )
+
+
+def _file_settings(target: PurePosixPath, file: ProjectFile) -> Spec:
+    """Return a file's path, owner and mode in the container. Root owns what everybody can read."""
+    is_public = file.mode & stat.S_IROTH
+    user, group = (0, 0) if is_public else file.owner
+    return {
+        "Name": str(target),
+        "UID": str(user),
+        "GID": str(group),
+        "Mode": file.mode & _READ_AND_EXECUTE,
+    }
+
+
+def _is_copy_of(config: Row, stack: str, target: PurePosixPath) -> bool:
+    """Return whether a config has the name that its content would get as a stack's file."""
+    if not config["Name"].startswith(_name_prefix(stack, target)):
+        return False
+    content = base64.b64decode(config.get("Data", ""))
+    return bool(_declaration(stack, target, content)["name"] == config["Name"])
+
+
+def _name_prefix(stack: str, target: PurePosixPath) -> str:
+    return re.sub(r"[^A-Za-z0-9_.-]", "-", f"{stack}_{target.name}")[:_MAX_PREFIX]
+
+
+def _declaration(stack: str, target: PurePosixPath, content: bytes) -> Spec:
+    """Return the config or secret for a file. Its name changes with its target and its content."""
+    version = hashlib.sha256(os.fsencode(f"{stack}\0{target}\0") + content).hexdigest()[:10]
+    body: Spec = {"Labels": {STACK_LABEL: stack, VERSION_LABEL: version}}
+    if content:
+        body["Data"] = base64.b64encode(content).decode()
+    else:  # A swarm refuses empty content, but not a template that gives none.
+        body["Data"] = base64.b64encode(b'{{""}}').decode()
+        body["Templating"] = {"Name": "golang"}
+    return {"name": f"{_name_prefix(stack, target)}-{version}", "body": body}
