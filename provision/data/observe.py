@@ -13,6 +13,7 @@ from pathlib import PurePosixPath
 
 from provision.access import homes
 from provision.access.swarm import answering_manager
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import ClusterView, Node
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.agent.cluster.survey.stored import ANONYMOUS
@@ -44,14 +45,16 @@ def observe_swarm(operation: Operation) -> Snapshot:
     """Return what a manager knows."""
     view = operation.view
     engine = view.engine(answering_manager(view), "read the swarm's services")
-    services, configs = engine.get("/services"), engine.get("/configs")
+    reader = SwarmReader(engine)
+    services = rows_of(reader.services())
+    configs = engine.get("/configs")
     encryption = engine.get("/swarm")["Spec"].get("EncryptionConfig") or {}
     return Snapshot(
-        homes.Layout.of(view.nodes, services, engine.get("/nodes"), configs),
+        homes.Layout.of(view.nodes, services, rows_of(reader.nodes()), configs),
         [node.name for node in sorted(view.nodes, key=lambda node: node.swarm != "manager")],
         [node.name for node in view.managers],
         services,
-        engine.get("/tasks"),
+        rows_of(reader.tasks()),
         [s for release in Releases(configs, "").by_id.values() for s in release.services.values()],
         bool(encryption.get("AutoLockManagers")),
     )

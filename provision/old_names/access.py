@@ -10,6 +10,7 @@ from typing import IO, Any
 
 from provision.access.homes import Spec
 from provision.access.repairs import BOOTSTRAP, by_hand
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.task_history import Task
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent import probe
@@ -95,7 +96,8 @@ def refusal(text: str) -> tuple[str, str] | None:
 
 
 def read_tasks(engine: Engine) -> list[dict[str, Any]]:
-    return summaries(engine.get("/tasks"), engine.get("/services"))
+    reader = SwarmReader(engine)
+    return summaries(rows_of(reader.tasks()), rows_of(reader.services()))
 
 
 def ended(spec: Spec, tasks: Iterable[Task]) -> list[Task]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from provision.access.homes import Home, Homes, Spec
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.cluster.placement import rules
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
@@ -48,10 +49,11 @@ def unpack(
 
 
 def places(homes: Homes) -> dict[str, Home]:
-    services = [row for row in homes.engine.get("/services") if row["Spec"]["Name"] in homes.specs]
-    return Snapshot(homes, (), (), services, homes.engine.get("/tasks")).places
+    reader = SwarmReader(homes.engine)
+    services = [service.row for service in reader.services() if service.name in homes.specs]
+    return Snapshot(homes, (), (), services, rows_of(reader.tasks())).places
 
 
 def candidates(homes: Homes, specs: Collection[Spec], planned: Collection[str] = ()) -> list[str]:
-    tasks = homes.engine.get("/tasks", {"filters": {"desired-state": ["running"]}})
+    tasks = rows_of(SwarmReader(homes.engine).tasks({"desired-state": ["running"]}))
     return rules.candidates(homes, tasks, specs, planned)

@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from provision.access.homes import constraints, data_of, replicas
+from provision.access.swarm_reader import SwarmReader
 from provision.access.view import ClusterView, Node
 from provision.agent.docker.engine_api import Engine
 from provision.cluster.cluster import Cluster
@@ -91,9 +92,9 @@ def volume_warnings(manager: Engine, stack: Stack, services: Rows) -> Iterator[s
     """Yield a warning per single replica with local data that several nodes can run."""
     for spec in stack.services:
         nodes = [
-            row
-            for row in manager.get("/nodes")
-            if all(meets(row, text) for text in constraints(spec))
+            node
+            for node in SwarmReader(manager).nodes()
+            if all(meets(node.row, text) for text in constraints(spec))
         ]
         if replicas(spec) == 1 and len(nodes) > 1 and (data := ", ".join(data_of(spec))):
             yield f"service {spec['Name']} can move to another node, without the data in {data}"

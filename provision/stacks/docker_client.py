@@ -11,8 +11,9 @@ import sys
 from collections.abc import Sequence
 
 from provision import processes
-from provision.access.swarm import node_name
-from provision.agent.docker.engine_api import Engine, segment
+from provision.access.swarm import names_by_id
+from provision.access.swarm_reader import SwarmReader
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.machine import shell_env
@@ -57,10 +58,10 @@ def _with_pushed_build(
     if not (is_update and is_forced) or options.keys() & _LEFT_ALONE:
         return arguments
     with engine_errors():
-        service = manager.find(f"/services/{segment(words[2][1])}")
+        service = SwarmReader(manager).find_service(words[2][1])
         if service is None:  # Docker reports that in its own words.
             return arguments
-        image = image_for_forced_update(cluster, manager, service["Spec"], _say)
+        image = image_for_forced_update(cluster, manager, service.spec, _say)
     if not image:
         return arguments
     start = words[1][0] + 1
@@ -109,32 +110,32 @@ def run_in_service(
         UsageError: there is no such service.
         TaskFailed: it has no running task.
     """
-    manager, node = manager_of(cluster)[1], node and cluster.node(node).name
+    reader = SwarmReader(manager_of(cluster)[1])
+    node = node and cluster.node(node).name
     with engine_errors():
-        specs = {row["Spec"]["Name"]: row for row in manager.get("/services")}
+        services = {entry.name: entry for entry in reader.services()}
         names = (
             [service]
-            if service in specs
+            if service in services
             else [
                 name
-                for name, row in specs.items()
-                if name == f"{(row['Spec'].get('Labels') or {}).get(STACK_LABEL)}_{service}"
+                for name, entry in services.items()
+                if name == f"{entry.labels.get(STACK_LABEL)}_{service}"
             ]
         )
         if len(names) != 1:
             raise UsageError(
                 f"{'several stacks have a' if names else 'there is no'} service '{service}'",
-                hint=f"use one of: {', '.join(sorted(names or specs))}"
-                if specs
+                hint=f"use one of: {', '.join(sorted(names or services))}"
+                if services
                 else "deploy a stack",
             )
-        query = {"filters": {"service": [specs[names[0]]["ID"]], "desired-state": ["running"]}}
-        tasks = manager.get("/tasks", query)
-        nodes = {row["ID"]: node_name(cluster.nodes, row) for row in manager.get("/nodes")}
-    for task in sorted(tasks, key=lambda t: (t["Status"]["State"] != "running", t.get("Slot", 0))):
-        name, status = nodes.get(task.get("NodeID"), ""), task["Status"]
-        container = (status.get("ContainerStatus") or {}).get("ContainerID", "")
-        is_up = status["State"] in ("running", "starting") and container.isalnum()
+        tasks = reader.tasks({"service": [services[names[0]].id], "desired-state": ["running"]})
+        nodes = names_by_id(cluster.nodes, reader.nodes())
+    for task in sorted(tasks, key=lambda task: (not task.is_running, task.slot)):
+        name = nodes.get(task.node_id or "", "")
+        container = task.container_id
+        is_up = task.state in ("running", "starting") and container.isalnum()
         if is_up and name in cluster.endpoints and node in (None, name):
             arguments = ["exec", *options, container, *command]
             return _run_on(cluster, name, engine_of(cluster, name), arguments)

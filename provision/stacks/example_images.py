@@ -6,6 +6,7 @@ import tarfile
 from contextlib import closing
 from pathlib import Path
 
+from provision.access.swarm_reader import SwarmReader
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.images.pack import Tree
@@ -79,9 +80,8 @@ def add_traefik_files(tree: Tree, folder: Path, cluster: Cluster) -> None:
 
 def _cpus(cluster: Cluster) -> list[str]:
     with engine_errors():
-        rows = manager_of(cluster)[1].get("/nodes")
-    platforms = (row.get("Description", {}).get("Platform", {}) for row in rows)
-    return sorted({row["Architecture"] for row in platforms if row.get("Architecture")})
+        nodes = SwarmReader(manager_of(cluster)[1]).nodes()
+    return sorted({node.architecture for node in nodes if node.architecture})
 
 
 def _add_program(tree: Tree, folder: Path, target: str, content: bytes) -> None:

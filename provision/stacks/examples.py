@@ -10,7 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from provision.access.swarm import node_name
+from provision.access.swarm import name_of_host
+from provision.access.swarm_reader import SwarmReader
 from provision.agent.docker.images import find_image
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
@@ -226,17 +227,18 @@ def _why_not_official(cluster: Cluster, running: Row | None) -> str:
 
 def _service(cluster: Cluster, name: str) -> Row:
     with engine_errors():
-        rows = manager_of(cluster)[1].get("/services")
-    return next((row for row in rows if row["Spec"]["Name"] == f"{name}_{name}"), {})
+        services = SwarmReader(manager_of(cluster)[1]).services()
+    return next((service.row for service in services if service.name == f"{name}_{name}"), {})
 
 
 def nodes_running(cluster: Cluster, name: str) -> list[str]:
     """Return the nodes to which the swarm has assigned an example's tasks."""
-    manager, filters = manager_of(cluster)[1], {"service": [f"{name}_{name}"]}
+    reader = SwarmReader(manager_of(cluster)[1])
     with engine_errors():
-        tasks, rows = manager.get("/tasks", {"filters": filters}), manager.get("/nodes")
-    ids = {task.get("NodeID") for task in tasks if task["DesiredState"] == "running"}
-    return sorted(node_name(cluster.nodes, row) for row in rows if row["ID"] in ids)
+        tasks = reader.tasks({"service": [f"{name}_{name}"]})
+        nodes = reader.nodes()
+    ids = {task.node_id for task in tasks if task.desired_state == "running"}
+    return sorted(name_of_host(cluster.nodes, node.host_name) for node in nodes if node.id in ids)
 
 
 def _stack(cluster: Cluster, name: str, image: str, *, check: bool) -> Stack:

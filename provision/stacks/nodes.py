@@ -8,7 +8,8 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TypeVar
 
-from provision.access.swarm import node_name
+from provision.access.swarm import name_of_host
+from provision.access.swarm_reader import SwarmReader
 from provision.access.view import ClusterView
 from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import login_header
@@ -71,9 +72,11 @@ def _in_parallel(nodes: list[str], ask: Callable[[str], T]) -> dict[str, T]:
 def down_nodes(cluster: Cluster, manager: Engine) -> set[str]:
     """Return the nodes that the swarm lists as down. Connecting to them may take a long timeout."""
     with engine_errors():
-        rows = manager.get("/nodes")
-    up = {node_name(cluster.nodes, row) for row in rows if row["Status"]["State"] != "down"}
-    return {node_name(cluster.nodes, row) for row in rows} - up
+        entries = SwarmReader(manager).nodes()
+    up = {
+        name_of_host(cluster.nodes, entry.host_name) for entry in entries if entry.state != "down"
+    }
+    return {name_of_host(cluster.nodes, entry.host_name) for entry in entries} - up
 
 
 def ready_view(cluster: Cluster, manager: Engine, sessions: SessionPool) -> ClusterView:

@@ -11,6 +11,7 @@ from http.client import HTTPException
 from typing import Any
 
 from provision.access import homes
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.usage import Usage
 from provision.access.view import NoAnswer, Node
 from provision.agent.cluster import data, open_files
@@ -55,14 +56,15 @@ from provision.verify.checks import services
 def observe_swarm(nodes: Nodes) -> Snapshot:
     """Return what a manager knows. Raises ModuleFailed."""
     manager = nodes.manager
+    reader = SwarmReader(manager)
     networks = swarm_networks(manager)
     objects = SwarmObjects(
-        manager.get("/services"), networks, manager.get("/secrets"), manager.get("/configs")
+        rows_of(reader.services()), networks, manager.get("/secrets"), manager.get("/configs")
     )
     layout = homes.Layout.of(
-        nodes.cluster.nodes, objects.services, manager.get("/nodes"), objects.configs
+        nodes.cluster.nodes, objects.services, rows_of(reader.nodes()), objects.configs
     )
-    return Snapshot(nodes.stack, objects, manager.get("/tasks"), layout)
+    return Snapshot(nodes.stack, objects, rows_of(reader.tasks()), layout)
 
 
 def observe(nodes: Nodes, swarm: Snapshot, request: Request) -> Snapshot:

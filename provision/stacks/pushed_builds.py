@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any
 
 from provision.access.homes import Layout
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.agent.cluster.survey.stored import SERVICE_LABEL
 from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of, find_image, find_same
@@ -43,7 +44,7 @@ def record_push(
     """
     specs: list[Row] = []
     with suppress(ProvisionError, ModuleFailed):  # Images can be pushed without a swarm.
-        specs = [row["Spec"] for row in manager_of(cluster)[1].get("/services")]
+        specs = [service.spec for service in SwarmReader(manager_of(cluster)[1]).services()]
     behind = {}
     for name, content in images.items():
         users = [spec for spec in specs if _is_named(spec, name)]
@@ -101,7 +102,8 @@ def image_for_forced_update(
         answers = nodes.ask_engines(lambda engine: _marked_build(engine, name))
     builds = {node: row for node, row in answers.items() if row}
     contents = {content_of(row) for row in builds.values()}
-    needed = allowed(Layout.of(cluster.nodes, [], manager.get("/nodes"), []), spec)
+    members = rows_of(SwarmReader(manager).nodes())
+    needed = allowed(Layout.of(cluster.nodes, [], members, []), spec)
     lacking = [node for node in needed if node in answers and node not in builds]
     is_everywhere = len(contents) == 1 and not lacking and any(node in builds for node in needed)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
@@ -55,11 +55,13 @@ def manager() -> Iterator[Engine]:
 
 def find_service(engine: Engine, name: str) -> dict[str, Any]:
     """Return a service by its name, its ID, or a prefix of its ID. Raises UsageError."""
+    from provision.access.swarm_reader import SwarmReader
+
     names = service_names(engine)
     matches = [id_ for id_ in names if name in (id_, names[id_])]
     matches = matches or [id_ for id_ in names if name and id_.startswith(name)]
     if len(matches) == 1:
-        return dict(engine.get(f"/services/{matches[0]}"))
+        return dict(SwarmReader(engine).service(matches[0]).row)
     raise UsageError(
         f"several service IDs begin with '{name}'" if matches else f"there is no service '{name}'",
         hint=did_you_mean(name, names.values())
@@ -69,15 +71,19 @@ def find_service(engine: Engine, name: str) -> dict[str, Any]:
 
 def service_names(engine: Engine) -> dict[str, str]:
     """Map the ID of each service to its name."""
-    return {service["ID"]: service["Spec"]["Name"] for service in engine.get("/services")}
+    from provision.access.swarm_reader import SwarmReader
+
+    return {service.id: service.name for service in SwarmReader(engine).services()}
 
 
 def node_names(engine: Engine) -> dict[str, str]:
     """Map the ID of each node to its host name."""
-    return {node["ID"]: node["Description"].get("Hostname", "") for node in engine.get("/nodes")}
+    from provision.access.swarm_reader import SwarmReader
+
+    return {node.id: node.host_name for node in SwarmReader(engine).nodes()}
 
 
-def task_name(task: dict[str, Any], services: dict[str, str]) -> str:
+def task_name(task: Mapping[str, Any], services: dict[str, str]) -> str:
     """Return ``SERVICE.SLOT``, or ``SERVICE.NODE_ID`` for a task of a global service."""
     service = services.get(task["ServiceID"], task["ServiceID"])
     return f"{service}.{task.get('Slot') or task.get('NodeID', '')}"

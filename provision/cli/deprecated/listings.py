@@ -24,6 +24,7 @@ from provision.cli.output import table
 from provision.errors import UsageError, did_you_mean
 
 if TYPE_CHECKING:
+    from provision.access.swarm_reader import SwarmService
     from provision.agent.docker.engine_api import Engine
 
 Filters = dict[str, list[str]]
@@ -142,19 +143,24 @@ def stack_ps(stack: str, filters: Filters, **style: bool) -> None:
 
 def _stacks(engine: Engine) -> Counter[str]:
     """Return the number of services per stack."""
+    from provision.access.swarm_reader import SwarmReader
     from provision.agent.docker.stack_specs import STACK_LABEL
 
-    services = engine.get("/services", {"filters": {"label": [STACK_LABEL]}})
-    return Counter(service["Spec"]["Labels"][STACK_LABEL] for service in services)
+    services = SwarmReader(engine).services({"label": [STACK_LABEL]})
+    return Counter(service.labels[STACK_LABEL] for service in services)
 
 
 def _within_stack(engine: Engine, stack: str, filters: Filters) -> Filters:
     """Limit filters to a stack. Raises UsageError if nothing belongs to the stack."""
+    from provision.access.swarm_reader import SwarmReader
     from provision.agent.docker.stack_specs import STACK_LABEL
 
     label = f"{STACK_LABEL}={stack}"
-    kinds = ("services", "networks", "secrets", "configs")
-    if not any(engine.get(f"/{kind}", {"filters": {"label": [label]}}) for kind in kinds):
+    in_stack = {"label": [label]}
+    other_objects = (
+        engine.get(path, {"filters": in_stack}) for path in ("/networks", "/secrets", "/configs")
+    )
+    if not (SwarmReader(engine).services(in_stack) or any(other_objects)):
         raise UsageError(
             f"there is no stack '{stack}'",
             hint=did_you_mean(stack, _stacks(engine))
@@ -164,7 +170,9 @@ def _within_stack(engine: Engine, stack: str, filters: Filters) -> Filters:
 
 
 def _show_services(engine: Engine, filters: Filters, *, quiet: bool, as_json: bool) -> None:
-    services = engine.get("/services", {"filters": filters, "status": True})
+    from provision.access.swarm_reader import SwarmReader
+
+    services = SwarmReader(engine).services(filters, status=True)
     rows = sorted(map(_service_row, services), key=lambda row: row["name"])
     if as_json:
         _show_json(rows)
@@ -176,21 +184,20 @@ def _show_services(engine: Engine, filters: Filters, *, quiet: bool, as_json: bo
     _show_table(("ID", "NAME", "MODE", "REPLICAS", "IMAGE", "PORTS"), lines, quiet=quiet)
 
 
-def _service_row(service: dict[str, Any]) -> Row:
+def _service_row(service: SwarmService) -> Row:
     from provision.agent.docker.service import mode_of
 
-    spec, status = service["Spec"], service.get("ServiceStatus") or {}
     return {
-        "id": service["ID"],
-        "name": spec["Name"],
-        "mode": mode_of(spec)[0].replace("-", " "),
-        "running": status.get("RunningTasks", 0),
-        "desired": status.get("DesiredTasks", 0),
-        "completed": status.get("CompletedTasks", 0),
-        "image": _image(spec["TaskTemplate"], spec),
-        "ports": _ports(service.get("Endpoint")),
-        "update": (service.get("UpdateStatus") or {}).get("State", ""),
-        "max_per_node": (spec["TaskTemplate"].get("Placement") or {}).get("MaxReplicas", 0),
+        "id": service.id,
+        "name": service.name,
+        "mode": mode_of(service.spec)[0].replace("-", " "),
+        "running": service.task_counts.get("RunningTasks", 0),
+        "desired": service.task_counts.get("DesiredTasks", 0),
+        "completed": service.task_counts.get("CompletedTasks", 0),
+        "image": _image(service.task_template, service.spec),
+        "ports": _ports(service.row.get("Endpoint")),
+        "update": service.update_state,
+        "max_per_node": (service.task_template.get("Placement") or {}).get("MaxReplicas", 0),
     }
 
 
@@ -228,28 +235,33 @@ def _show_tasks(
 
 def _task_rows(engine: Engine, filters: Filters) -> list[Row]:
     """Return tasks by service and slot, with the newest of each slot first."""
-    nodes, specs = node_names(engine), {row["ID"]: row["Spec"] for row in engine.get("/services")}
+    from provision.access.swarm_reader import SwarmReader
+
+    reader = SwarmReader(engine)
+    nodes = node_names(engine)
+    specs = {service.id: service.spec for service in reader.services()}
     services = {identity: spec["Name"] for identity, spec in specs.items()}
-    tasks = engine.get("/tasks", {"filters": filters})
-    tasks.sort(key=lambda task: task["CreatedAt"], reverse=True)
+    tasks = reader.tasks(filters)
+    tasks.sort(key=lambda task: task.created_at, reverse=True)
     tasks.sort(
         key=lambda task: (
-            services.get(task["ServiceID"], ""),
-            task.get("Slot") or 0,
-            task_name(task, services),
+            services.get(task.service_id, ""),
+            task.slot,
+            task_name(task.row, services),
         )
     )
     rows: list[Row] = []
     for task in tasks:
-        name, status = task_name(task, services), task.get("Status") or {}
+        name = task_name(task.row, services)
+        status = task.row.get("Status") or {}  # A task without a state is listed too.
         rows.append(
             {
-                "id": task["ID"],
+                "id": task.id,
                 "name": name,
                 "earlier": bool(rows) and rows[-1]["name"] == name,
-                "image": _image(task["Spec"], specs.get(task["ServiceID"], {})),
-                "node": nodes.get(task.get("NodeID", ""), ""),
-                "desired": task.get("DesiredState", ""),
+                "image": _image(task.spec, specs.get(task.service_id, {})),
+                "node": nodes.get(task.node_id or "", ""),
+                "desired": task.row.get("DesiredState", ""),
                 "state": status.get("State", ""),
                 "since": _age(status.get("Timestamp", "")),
                 "error": status.get("Err", ""),

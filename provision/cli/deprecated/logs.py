@@ -14,7 +14,8 @@ from urllib.parse import parse_qsl
 
 import click
 
-from provision.agent.docker.engine_api import Engine, segment
+from provision.access.swarm_reader import SwarmReader, SwarmService
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.streams import frames
 from provision.agent.quantities import nanoseconds
 from provision.agent.task import ModuleFailed
@@ -92,7 +93,7 @@ def _lines(
     path, task_spec = _find_source(engine, name)
     has_terminal = bool((task_spec.get("ContainerSpec") or {}).get("TTY"))
     services, nodes = service_names(engine), node_names(engine)
-    tasks = {task["ID"]: task_name(task, services) for task in engine.get("/tasks")}
+    tasks = {task.id: task_name(task.row, services) for task in SwarmReader(engine).tasks()}
     query = query | dict.fromkeys(("stdout", "stderr", "timestamps", "details"), True)
     client = engine.waiting() if query["follow"] else engine
     connection, response = client.open("GET", f"{path}/logs", query)
@@ -123,9 +124,9 @@ def _lines(
 def _find_source(engine: Engine, name: str) -> tuple[str, dict[str, Any]]:
     """Return the API path and the task specification of a service or task. Raises UsageError."""
     try:
-        service = find_service(engine, name)
+        service = SwarmService(find_service(engine, name))
     except UsageError:
-        if not name or (task := engine.find(f"/tasks/{segment(name)}")) is None:
+        if not name or (task := SwarmReader(engine).find_task(name)) is None:
             raise
-        return f"/tasks/{task['ID']}", task["Spec"]
-    return f"/services/{service['ID']}", service["Spec"]["TaskTemplate"]
+        return f"/tasks/{task.id}", task.spec
+    return f"/services/{service.id}", service.task_template

@@ -22,7 +22,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from provision.access.swarm import node_name
+from provision.access.swarm import names_by_id
+from provision.access.swarm_reader import SwarmReader
 from provision.access.view import NoAnswer
 from provision.agent.cluster.swarm_lock import PREFIX, STEPS
 from provision.agent.docker.engine_api import Engine
@@ -233,7 +234,7 @@ def nodes_locked(cluster: Cluster, progress: Callable[[str], None]) -> Iterator[
 
 def _members(cluster: Cluster, engine: Engine) -> dict[str, str]:
     with engine_errors():
-        return {row["ID"]: node_name(cluster.nodes, row) for row in engine.get("/nodes")}
+        return names_by_id(cluster.nodes, SwarmReader(engine).nodes())
 
 
 def _follow_members(

@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from provision.access.homes import constraints
-from provision.access.swarm import node_name
+from provision.access.swarm import name_of_host
+from provision.access.swarm_reader import SwarmReader
 from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import find_image, find_same, load
 from provision.agent.task import ModuleFailed
@@ -130,24 +131,25 @@ def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
     Raises:
         MachineError: no manager answers.
     """
-    manager = manager_of(cluster)[1]
+    reader = SwarmReader(manager_of(cluster)[1])
     with engine_errors():
-        services, entries = manager.get("/services"), manager.get("/nodes")
+        services = reader.services()
+        entries = reader.nodes()
     wanted: defaultdict[str, set[str]] = defaultdict(set)
-    for spec in (service["Spec"] for service in services):
+    for service in services:
         # Labels and roles may change at any time, unlike names.
         rules = [
             r
-            for r in constraints(spec)
+            for r in constraints(service.spec)
             if r.partition("==")[0].strip() in ("node.hostname", "node.id")
         ]
         others = {
-            node_name(cluster.nodes, row)
-            for row in entries
-            if not all(meets(row, rule) for rule in rules)
+            name_of_host(cluster.nodes, entry.host_name)
+            for entry in entries
+            if not all(meets(entry.row, rule) for rule in rules)
         }
-        if image := (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image"):
-            wanted[image] |= cluster.endpoints.keys() - others
+        if service.image:
+            wanted[service.image] |= cluster.endpoints.keys() - others
     copied_images = []
     for image in sorted(wanted):
         nodes = [node for node in nodes_without(cluster, image) if node in wanted[image]]
@@ -202,8 +204,7 @@ def has_images(engine: Engine, source: ImageSource) -> bool:
 
 def _used_images(cluster: Cluster) -> set[str]:
     with suppress(ProvisionError, ModuleFailed):  # Images can be pushed without a swarm.
-        tasks = (row["Spec"]["TaskTemplate"] for row in manager_of(cluster)[1].get("/services"))
-        return {(task.get("ContainerSpec") or {}).get("Image", "") for task in tasks}
+        return {service.image for service in SwarmReader(manager_of(cluster)[1]).services()}
     return set()
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.access.swarm import Member, active, answering_manager, members, tasks
+from provision.access.swarm_reader import SwarmReader, SwarmTask
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.steps.operation import Operation
@@ -156,11 +157,11 @@ def _count_tasks(
     view: ClusterView, manager: Node, swarm_members: Sequence[Member]
 ) -> Mapping[str, Mapping[str, int]]:
     """Return the number of running tasks by node and service."""
-    services = view.engine(manager, "list the swarm's services").get("/services")
-    names = {service["ID"]: str(service["Spec"]["Name"]) for service in services}
+    services = SwarmReader(view.engine(manager, "list the swarm's services")).services()
+    names = {service.id: str(service.name) for service in services}
     nodes = {member.id: member.name for member in swarm_members}
     counts: dict[str, Counter[str]] = defaultdict(Counter)
-    for task in active(tasks(view, manager)):
-        if task.get("NodeID") in nodes and task.get("ServiceID") in names:
-            counts[nodes[task["NodeID"]]][names[task["ServiceID"]]] += 1
+    for task in map(SwarmTask, active(tasks(view, manager))):
+        if task.node_id in nodes and task.service_id in names:
+            counts[nodes[task.node_id]][names[task.service_id]] += 1
     return counts

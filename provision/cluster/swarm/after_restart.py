@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from provision.access.swarm import Member, answering_manager, members, swarm_of, tasks
+from provision.access.swarm_reader import SwarmReader, SwarmTask, rows_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.cluster import restart as agent
 from provision.cluster.placement import hold
@@ -226,14 +227,15 @@ def _wait_for_tasks(
     for _ in attempts(seconds):
         with suppress(NoAnswer):
             without_volume = _hand_over(view, node, manager, identity)
-            rows = view.engine(manager, "list services").get("/services")
-            services, all_tasks = {row["ID"] for row in rows}, tasks(view, manager)
+            services = SwarmReader(view.engine(manager, "list services")).services()
+            service_ids = {service.id for service in services}
+            all_tasks = tasks(view, manager)
             if earlier is None:
-                earlier = [row["ID"] for row in all_tasks if row["Status"]["State"] in _STARTED]
-            idle = idle_tasks(rows, all_tasks, earlier)
+                earlier = [task.id for task in map(SwarmTask, all_tasks) if task.state in _STARTED]
+            idle = idle_tasks(rows_of(services), all_tasks, earlier)
             for task in list(waiting):
                 current = task.slot.current(all_tasks, identity)
-                if task.service_id not in services:
+                if task.service_id not in service_ids:
                     del waiting[task]
                 elif loss := _loss(task, current, identity):
                     operation.progress(f"warning: {node.name}: {task.slot} {loss}")

@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from provision.access.swarm import active, members, tasks
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.docker.service_state import assess, is_periodic
 from provision.cluster.placement import hold
@@ -162,9 +163,9 @@ def pending_moves(
     """Return why a node's tasks have not finished moving, and whether waiting cannot help."""
     try:
         all_tasks = tasks(view, manager)
-        services = view.engine(manager, "list the swarm's services").get("/services")
+        services = SwarmReader(view.engine(manager, "list the swarm's services")).services()
         on_node = [task for task in all_tasks if task.get("NodeID") == identity]
-        idle = idle_tasks(services, all_tasks, [task["ID"] for task in on_node])
+        idle = idle_tasks(rows_of(services), all_tasks, [task["ID"] for task in on_node])
         own_tasks = [task for task in active(on_node) if task["ID"] not in idle]
         remaining = len(own_tasks) if until_empty else 0
         reasons = [f"{quantity(remaining, 'task')} still on the node"] if remaining else []

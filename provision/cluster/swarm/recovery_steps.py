@@ -10,6 +10,7 @@ from pathlib import Path
 
 from provision import hostport
 from provision.access.swarm import Member, members, swarm_of
+from provision.access.swarm_reader import SwarmReader, SwarmTask
 from provision.access.view import TIMED_OUT, NoAnswer, Node
 from provision.agent.cluster import swarm_lock
 from provision.agent.docker.engine_api import Engine, segment
@@ -188,21 +189,19 @@ def restart_interrupted(engine: Engine, running: Collection[str]) -> list[str]:
     Such a task may be reported as complete. Its container is deleted, so only the IDs of the tasks
     that were ``running`` before tell it from one that has finished its work.
     """
+    reader = SwarmReader(engine)
     for _ in attempts(STEP_DOWN_TIMEOUT):
-        tasks = engine.get("/tasks")
-        if not any(t["ID"] in running and t["Status"]["State"] == "running" for t in tasks):
+        tasks = reader.tasks()
+        if not any(task.id in running and task.is_running for task in tasks):
             break
     names = []
-    for service in engine.get("/services"):
-        spec, own = service["Spec"], [t for t in tasks if t.get("ServiceID") == service["ID"]]
-        policy = spec["TaskTemplate"].get("RestartPolicy") or {}
-        was_stopped = any(
-            task["ID"] in running and task["Status"]["State"] == "complete"
-            for task, *_ in by_replica(own)
-        )
-        if was_stopped and policy.get("Condition") == "on-failure" and not is_job(spec):
-            replace_tasks(engine, spec["Name"])
-            names.append(spec["Name"])
+    for service in reader.services():
+        histories = by_replica(task.row for task in tasks if task.service_id == service.id)
+        latest_tasks = [SwarmTask(history[0]) for history in histories]
+        was_stopped = any(task.id in running and task.state == "complete" for task in latest_tasks)
+        if was_stopped and service.restart_condition == "on-failure" and not is_job(service.spec):
+            replace_tasks(engine, service.name)
+            names.append(service.name)
     return names
 
 

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from provision import hostport
 from provision.access.homes import Homes, replicas
 from provision.access.swarm import members, swarm_of
+from provision.access.swarm_reader import SwarmReader
 from provision.access.view import Node
 from provision.agent.cluster import raft_member
-from provision.agent.docker.engine_api import segment
 from provision.cluster import journal
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import hold, pins, rejoin
@@ -128,9 +128,9 @@ _DEFAULT_RETAINED_ENTRIES = 500
 
 def saved_address(operation: Operation, node: Node) -> str:
     """Return the ``host:port`` that the swarm has saved for a manager. Raises NoAnswer."""
-    own_id = segment(str(swarm_of(operation.view, node).get("NodeID")))
-    row = operation.view.engine(node, "read its entry in the swarm").get(f"/nodes/{own_id}")
-    return str((row.get("ManagerStatus") or {}).get("Addr") or "")
+    node_id = str(swarm_of(operation.view, node).get("NodeID"))
+    reader = SwarmReader(operation.view.engine(node, "read its entry in the swarm"))
+    return reader.node(node_id).manager_address
 
 
 def change_address(operation: Operation, node: Node) -> None:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from provision.access import homes
 from provision.access.swarm import answering_manager
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import Node
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Action
@@ -72,8 +73,8 @@ class LookAgain(Action[Operation]):
 
         view.ask_each([node for node in view.nodes if node.name in self.before.copies], ask)
         running = [c for own in containers.values() for c in own if c.service in self.services]
-        manager = view.engine(answering_manager(view), "list the tasks")
-        tasks = final_look.without_leaving(running, manager.get("/tasks"))
+        reader = SwarmReader(view.engine(answering_manager(view), "list the tasks"))
+        tasks = final_look.without_leaving(running, rows_of(reader.tasks()))
         sources = final_look.sources_of(tasks).union(*self.switched.values())
         copies = homes.find_copies(view, sources, partly=True)
         answers = {node: own for node, own in copies.items() if node in containers}

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from provision.access.homes import Homes, has_home, replicas
-from provision.agent.docker.engine_api import segment
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.agent.docker.service_state import assess
 from provision.cluster.placement import pins
 from provision.cluster.placement.rules import allowed
@@ -39,12 +39,9 @@ class AwaitServices(Action[Operation]):
         return f"wait for {', '.join(self.services)}"
 
     def run(self, operation: Operation) -> None:
-        engine = Homes.read(operation.view).engine
+        reader = SwarmReader(Homes.read(operation.view).engine)
         for _ in attempts(self.timeout):
-            states = (task["Status"] for task in engine.get("/tasks"))
-            ids = {
-                s["ContainerStatus"].get("ContainerID") for s in states if s["State"] == "running"
-            }
+            ids = {task.container_id for task in reader.tasks() if task.is_running}
             if not (stale := [name for i, name in self.replaced.items() if i in ids]):
                 break
         else:
@@ -91,13 +88,13 @@ def wait_until_running(operation: Operation, service: str, seconds: float, count
             return
         if home.node not in allowed(homes, spec):
             reason, seconds = f"its constraints exclude {home.node}; change them, and deploy it", 0
+    reader = SwarmReader(homes.engine)
     for _ in attempts(seconds):
-        tasks = sorted(
-            homes.engine.get("/tasks", {"filters": {"service": [service]}}),
-            key=lambda task: task["CreatedAt"],
+        tasks = rows_of(
+            sorted(reader.tasks({"service": [service]}), key=lambda task: task.created_at)
         )
         # The state of an earlier update, such as a paused one, says nothing about these tasks.
-        health = assess(homes.engine.get(f"/services/{segment(service)}"), tasks)
+        health = assess(reader.service(service).row, tasks)
         is_updating = any(task in health.running for task in health.outdated)
         if not is_updating and (not health.missing or 0 < count <= len(health.running)):
             break

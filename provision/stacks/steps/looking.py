@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
 from provision.access import homes
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.usage import Usage
 from provision.agent.docker.stack_parts import remove
 from provision.cluster.placement.updates import update
@@ -93,10 +94,11 @@ def _specs(services: Iterable[Row], stack: str) -> dict[str, Row]:
 
 
 def _look(nodes: Nodes) -> Sight:
-    specs = _specs(nodes.manager.get("/services"), nodes.stack)
+    reader = SwarmReader(nodes.manager)
+    specs = _specs(rows_of(reader.services()), nodes.stack)
     rows = nodes.ask_engines(lambda engine: engine.get("/containers/json", {"all": True}))
     containers = [read_container(node, row) for node, own in rows.items() for row in own]
-    staying = final_look.without_leaving(containers, nodes.manager.get("/tasks"))
+    staying = final_look.without_leaving(containers, rows_of(reader.tasks()))
     own = [container for container in staying if container.service in specs]
     # The last path makes a node without any data answer too.
     sources = {*final_look.sources_of(own), "/.none"}

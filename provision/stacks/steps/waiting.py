@@ -8,7 +8,8 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from provision.access.swarm import container_of, node_name
+from provision.access.swarm import names_by_id
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import ClusterView
 from provision.agent.docker.convergence import Watch
 from provision.agent.docker.engine_api import Engine
@@ -92,7 +93,7 @@ class AwaitHealth(Step):
         else:
             hint = f"run `provision docker service logs {service}` to see the output of the tasks"
         if failure.result.get("update_state") == "rollback_completed":
-            image = image_of(nodes.manager.get(f"/services/{service}")["Spec"])
+            image = image_of(SwarmReader(nodes.manager).service(str(service)).spec)
             return f"{hint}; {service} was rolled back to its previous version ({image})"
         return hint
 
@@ -114,22 +115,21 @@ class AwaitPorts(Step):
         return f"Checked the ports of {', '.join(self.services)}"
 
     def run(self, nodes: Nodes) -> None:
-        query = {"filters": {"label": [f"{STACK_LABEL}={nodes.stack}"]}, "status": True}
-        rows = [
-            r for r in nodes.manager.get("/services", query) if r["Spec"]["Name"] in self.services
-        ]
-        require_open_ports(nodes.view, rows, self.timeout)
-        names = {r["ID"]: node_name(nodes.cluster.nodes, r) for r in nodes.manager.get("/nodes")}
-        services = {row["ID"]: row for row in rows}
+        reader = SwarmReader(nodes.manager)
+        in_stack = reader.services({"label": [f"{STACK_LABEL}={nodes.stack}"]}, status=True)
+        services = {service.id: service for service in in_stack if service.name in self.services}
+        require_open_ports(nodes.view, rows_of(services.values()), self.timeout)
+        names = names_by_id(nodes.cluster.nodes, reader.nodes())
         containers, published = defaultdict[str, list[str]](list), defaultdict[str, set[str]](set)
-        for task in nodes.manager.get("/tasks", {"filters": {"service": list(services)}}):
-            row, node = services.get(task["ServiceID"]), names.get(task.get("NodeID"))
-            if not (row and node and task["Status"]["State"] == "running"):
+        for task in reader.tasks({"service": list(services)}):
+            service = services.get(task.service_id)
+            node = names.get(task.node_id or "")
+            if not (service and node and task.is_running):
                 continue
-            if row["Spec"]["Name"] in self.on_host:
-                containers[node].append(container_of(task))
+            if service.name in self.on_host:
+                containers[node].append(task.container_id)
                 continue
-            for port in (row.get("Endpoint") or {}).get("Ports") or ():
+            for port in service.ports:
                 holders = names.values() if port["PublishMode"] == "ingress" else [node]
                 for name in holders if port.get("PublishedPort") else ():
                     published[name].add(f"{port['PublishedPort']}/{port['Protocol']}")

@@ -12,6 +12,7 @@ from typing import Any
 from provision import grouping
 from provision.access import swarm
 from provision.access.repairs import READ_LOGS
+from provision.access.swarm_reader import SwarmReader, SwarmService, rows_of
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent import probe
 from provision.agent.docker.service_state import Health, assess, is_job
@@ -72,16 +73,15 @@ class Service:
 def list_services(view: ClusterView) -> list[Service]:
     """Return the users' services by name, after trying their ports. Raises NoAnswer."""
     manager = swarm.answering_manager(view)
-    engine = view.engine(manager, "list the swarm's services")
-    rows = engine.get("/services", {"status": True})
-    rows = [row for row in rows if LABEL not in (row["Spec"].get("Labels") or {})]
-    if not rows:
+    reader = SwarmReader(view.engine(manager, "list the swarm's services"))
+    entries = [entry for entry in reader.services(status=True) if LABEL not in entry.labels]
+    if not entries:
         return []
-    tasks, nodes = engine.get("/tasks"), engine.get("/nodes")
-    ready = {
-        n["ID"]: swarm.node_name(view.nodes, n) for n in nodes if n["Status"]["State"] == "ready"
-    }
-    services = [_service(row, assess(row, tasks, nodes), ready) for row in rows]
+    tasks = rows_of(reader.tasks())
+    nodes = reader.nodes()
+    ready = swarm.names_by_id(view.nodes, [node for node in nodes if node.state == "ready"])
+    node_rows = rows_of(nodes)
+    services = [_service(entry, assess(entry.row, tasks, node_rows), ready) for entry in entries]
     wanted: dict[str, set[int]] = {}
     for port in (port for service in services for port in service.ports):
         for node in port.nodes:
@@ -147,28 +147,25 @@ def accepting_ports(
     return {node.name: set(numbers) for node, numbers in answers.items()}
 
 
-def _declared_ports(service: Mapping[str, Any]) -> list[dict[str, Any]]:
-    return list((service.get("Endpoint") or {}).get("Ports") or ())
-
-
-def _service(row: Mapping[str, Any], health: Health, ready: Mapping[str, str]) -> Service:
-    spec, status = row["Spec"], row.get("ServiceStatus") or {}
+def _service(service: SwarmService, health: Health, ready: Mapping[str, str]) -> Service:
+    spec = service.spec
+    status = service.task_counts
     serving = [task for task in health.running if not is_job(spec) and task["NodeID"] in ready]
     declared = [
         Port(
             entry.get("PublishedPort"), entry["TargetPort"], entry["Protocol"], entry["PublishMode"]
         )
-        for entry in _declared_ports(row)
+        for entry in service.ports
     ]
     return Service(
-        name=spec["Name"],
+        name=service.name,
         mode="".join(spec["Mode"]).replace("Job", "-job").lower(),
-        image=(spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image", ""),
+        image=service.image,
         running=len(health.running),
         desired=status.get("DesiredTasks", 0) if is_job(spec) else health.count,
         completed=status.get("CompletedTasks", 0),
         ports=tuple(port for entry in declared for port in _ports(entry, declared, serving, ready)),
-        runs_once=(spec["TaskTemplate"].get("RestartPolicy") or {}).get("Condition") == "none",
+        runs_once=service.restart_condition == "none",
         between_runs=len(health.resting),
     )
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from provision.access import homes, repairs, task_history
 from provision.access.swarm import answering_manager
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import ClusterView, Finding, NoAnswer
 from provision.agent.cluster.health import engine_start
 from provision.agent.docker.engine_api import Engine
@@ -35,29 +36,34 @@ _REPORT_SECONDS = 120.0
 @check("swarm.services", "every service runs all its replicas", repair=repairs.READ_LOGS)
 def replicas(view: ClusterView) -> Iterator[Finding]:
     engine = view.engine(answering_manager(view), "list the swarm's services")
+    reader = SwarmReader(engine)
     services = [
-        row
-        for row in engine.get("/services")
-        if not (is_job(row["Spec"]) or LABEL in (row["Spec"].get("Labels") or {}))
+        service
+        for service in reader.services()
+        if not (is_job(service.spec) or LABEL in service.labels)
     ]
     if not services:
         return
-    tasks, nodes = engine.get("/tasks"), engine.get("/nodes")
+    tasks = reader.tasks()
+    task_rows = rows_of(tasks)
+    node_rows = rows_of(reader.nodes())
     for service in services:
-        spec, health = service["Spec"], assess(service, tasks, nodes)
+        spec = service.spec
+        health = assess(service.row, task_rows, node_rows)
         if len(health.running) >= health.count:
             continue
         stopped = {task["ID"]: task_history.was_stopped(view, task) for task in health.exited}
-        health = assess(service, tasks, nodes, stopped, _lacks_data(view, spec))
+        health = assess(service.row, task_rows, node_rows, stopped, _lacks_data(view, spec))
         # The check of the data says more about a service that waits for it.
         if not health.missing or health.state is State.WAITING_FOR_DATA:
             continue
-        name = spec["Name"]
-        own = [t for t in tasks if t["ServiceID"] == service["ID"] and is_current(service, t)]
+        name = service.name
+        its_tasks = [task.row for task in tasks if task.service_id == service.id]
+        current = [row for row in its_tasks if is_current(service.row, row)]
         finding = Finding(
             f"service {name}",
             f"runs {health.count - health.missing} of {health.count} replicas",
-            _reason(health.dead or health.failed or own),
+            _reason(health.dead or health.failed or current),
         )
         if health.dead:
             yield _not_restarted(view, spec, finding, was_stopped=any(stopped.values()))
@@ -65,7 +71,7 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
             stopped.get(task["ID"]) or _ended_with_node(view, task) for task in health.stalled
         ):
             yield _interrupted(view, spec, health, finding)
-        elif is_paused(service) and not health.is_paused_by_success:
+        elif is_paused(service.row) and not health.is_paused_by_success:
             reason = f"{finding.reason}, and its update is paused"
             choices = _logs(name), _way_back(engine, spec)
             yield replace(finding, reason=reason, choices=choices, is_final=bool(health.stalled))
@@ -155,16 +161,19 @@ def _logs(service: str) -> repairs.Repair:
 @check("swarm.restarts", "no service keeps crashing", repair=repairs.READ_LOGS)
 def restarts(view: ClusterView) -> Iterator[Finding]:
     engine = view.engine(answering_manager(view), "list the swarm's tasks")
+    reader = SwarmReader(engine)
     tasks = defaultdict(list)
-    for task in engine.get("/tasks"):
-        tasks[task.get("ServiceID")].append(task)
-    suspects = {key for key, rows in tasks.items() if any(t["Status"].get("Err") for t in rows)}
+    suspects = set()
+    for task in reader.tasks():
+        tasks[task.service_id].append(task.row)
+        if task.error:
+            suspects.add(task.service_id)
     if not suspects:
         return
     now = task_history.seconds(engine.get("/info")["SystemTime"])
-    for service in (row for row in engine.get("/services") if row["ID"] in suspects):
-        name = service["Spec"]["Name"]
-        for history in by_replica(tasks[service["ID"]]):
+    for service in (service for service in reader.services() if service.id in suspects):
+        name = service.name
+        for history in by_replica(tasks[service.id]):
             if not (failed := task_history.crashes(history, now)):
                 continue
             node = task_history.node_of(view, failed[0])

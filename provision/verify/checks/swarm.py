@@ -21,6 +21,7 @@ from provision.access.swarm import (
     renamed,
     swarm_of,
 )
+from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.task_history import seconds
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.docker.engine_api import segment
@@ -218,10 +219,15 @@ def _remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
     Parameters:
         kind: ``services`` or ``configs``.
     """
-    query = {"filters": {"label": [LABEL]}}
+    filters = {"label": [LABEL]}
     try:
         now = seconds(view.engine(manager, "read Docker's clock").get("/info")["SystemTime"])
-        for row in view.engine(manager, f"list the checks' {kind}").get(f"/{kind}", query):
+        engine = view.engine(manager, f"list the checks' {kind}")
+        if kind == "services":
+            rows = rows_of(SwarmReader(engine).services(filters))
+        else:
+            rows = engine.get("/configs", {"filters": filters})
+        for row in rows:
             if now - seconds(row["CreatedAt"]) > LEFTOVER_AGE:
                 path = f"/{kind}/{segment(row['ID'])}"
                 view.engine(manager, f"remove one of the checks' {kind}").delete(path)

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from provision.access.swarm import answering_manager, members, name_of_host
+from provision.access.swarm_reader import SwarmReader
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.docker.engine_api import segment
 from provision.verify.checks.peers import peers
@@ -128,9 +129,9 @@ class Workload:
 
     def running(self, view: ClusterView, manager: Node) -> Counter[str]:
         """Return how many tasks run according to the managers, by node ID. Raises NoAnswer."""
-        query = {"filters": {"service": [self.name], "desired-state": ["running"]}}
-        tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
-        return Counter(task["NodeID"] for task in tasks if task["Status"]["State"] == "running")
+        reader = SwarmReader(view.engine(manager, "list the service's tasks"))
+        tasks = reader.tasks({"service": [self.name], "desired-state": ["running"]})
+        return Counter(task.node_id for task in tasks if task.is_running and task.node_id)
 
     def errors(self, view: ClusterView, manager: Node) -> dict[str, str]:
         """Return why tasks do not run, by node name. Unassigned tasks use the key "".
@@ -140,17 +141,16 @@ class Workload:
         """
         try:
             names = {member.id: member.name for member in members(view, manager)}
-            query = {"filters": {"service": [self.name]}}
-            tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
+            reader = SwarmReader(view.engine(manager, "list the service's tasks"))
+            tasks = reader.tasks({"service": [self.name]})
         except NoAnswer:
             return {}
         errors: dict[str, str] = {}
-        tasks.sort(key=lambda task: (bool(task["Status"].get("Err")), str(task["CreatedAt"])))
+        tasks.sort(key=lambda task: (bool(task.error), str(task.created_at)))
         for task in reversed(tasks):
-            status = task["Status"]
-            if status["State"] != "running":
-                error = status.get("Err") or status.get("Message") or status["State"]
-                errors.setdefault(names.get(task.get("NodeID"), ""), error)
+            if not task.is_running:
+                error = task.error or task.message or task.state
+                errors.setdefault(names.get(task.node_id or "", ""), error)
         return errors
 
     def containers(self, view: ClusterView, node: Node) -> list[str]:
@@ -162,14 +162,14 @@ class Workload:
     def tasks(self, view: ClusterView, manager: Node) -> dict[str, Task]:
         """Return a running task of each node that has one, by node name. Raises NoAnswer."""
         names = {member.id: member.name for member in members(view, manager)}
-        query = {"filters": {"service": [self.name], "desired-state": ["running"]}}
+        reader = SwarmReader(view.engine(manager, "list the service's tasks"))
         return {
-            names[task["NodeID"]]: Task(
-                f"{self.name}.{task.get('Slot') or task['NodeID']}.{task['ID']}",
-                task["Status"]["ContainerStatus"]["ContainerID"],
+            names[task.node_id]: Task(
+                f"{self.name}.{task.slot or task.node_id}.{task.id}",
+                task.status["ContainerStatus"]["ContainerID"],
             )
-            for task in view.engine(manager, "list the service's tasks").get("/tasks", query)
-            if task["Status"]["State"] == "running" and task.get("NodeID") in names
+            for task in reader.tasks({"service": [self.name], "desired-state": ["running"]})
+            if task.is_running and task.node_id in names
         }
 
     def unreached(
@@ -242,9 +242,9 @@ class Workload:
 
 def remove_labelled(view: ClusterView, manager: Node, label: str) -> None:
     """Remove every service with a label. Raises NoAnswer if they cannot be listed."""
-    query = {"filters": {"label": [label]}}
-    for service in view.engine(manager, "list the swarm's services").get("/services", query):
-        _remove(view, manager, service["ID"])
+    reader = SwarmReader(view.engine(manager, "list the swarm's services"))
+    for service in reader.services({"label": [label]}):
+        _remove(view, manager, service.id)
 
 
 def _execute(
