@@ -13,11 +13,12 @@ from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import change_cluster, consent, gated, open_cluster
 from provision.cli.output import table
-from provision.cluster.steps.step import Step
+from provision.cluster.steps.step import Step, with_approval
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
+    from provision.cluster.steps.operation import Operation
 
 SHELLS = click.Choice(["bash", "zsh", "sh", "fish", "powershell", "cmd"])
 
@@ -209,9 +210,9 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
 
     name = settings(ctx).cluster
 
-    def plan(operation: ConsulOperation) -> list[Step]:
+    def plan(operation: ConsulOperation) -> list[Step[Operation]]:
         question = f"Replace the whole Consul state of cluster '{name}' with this?"
-        return [action.bound(operation, question) for action in plan_restore(operation, file)]
+        return with_approval(plan_restore(operation, file), question)
 
     change_cluster(ctx, ConsulOperation, plan, consent=consent(yes=yes))
     click.echo(f"restored {file} to cluster {name}")
@@ -235,8 +236,8 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     if authority and secret != "certs":
         raise UsageError(f"--authority cannot be used with '{secret}', only with 'certs'")
 
-    def plan(operation: ConsulOperation) -> list[Step]:
-        return [a.bound(operation) for a in rotation.plan(operation, secret, authority=authority)]
+    def plan(operation: ConsulOperation) -> list[Step[Operation]]:
+        return rotation.plan(operation, secret, authority=authority)
 
     change_cluster(ctx, ConsulOperation, plan)
     click.echo(f"cluster {settings(ctx).cluster}: {secret} rotated")
@@ -280,8 +281,8 @@ def upgrade(
     variables |= {"consul_release_url": mirror} if mirror else {}
     variables |= {"consul_file": str(file.absolute())} if file else {}
 
-    def plan(operation: ConsulOperation) -> list[Step]:
-        return [a.bound(operation) for a in plans.upgrade(observe(operation, variables), variables)]
+    def plan(operation: ConsulOperation) -> list[Step[Operation]]:
+        return plans.upgrade(observe(operation, variables), variables)
 
     versions = change_cluster(ctx, ConsulOperation, plan)
     table(("NODE", "CONSUL"), list(versions.items()))

@@ -81,15 +81,18 @@ def backup(
     rules = {period: count for period, count in keep.items() if count}
     runs: list[BackupRun] = []
 
-    def plan(operation: SwarmOperation) -> list[Step]:
+    def begin(operation: SwarmOperation) -> BackupRun:
         target = replace(place, progress=operation.progress)
         runs.append(BackupRun(operation, target, dump_timeout=dump_timeout))
-        planned, items = back_up(runs[-1], rules, init=init)
+        return runs[-1]
+
+    def plan(backup: BackupRun) -> list[Step[BackupRun]]:
+        planned, items = back_up(backup, rules, init=init)
         if settings(ctx).check:
             _show_items(list(map(asdict, items)))
         return planned
 
-    change_cluster(ctx, SwarmOperation, plan, complete=False)
+    change_cluster(ctx, SwarmOperation, plan, complete=False, context=begin)
     if missing := "".join(f"\n  {clean(line)}" for line in runs[-1].failures):
         raise MachineError(
             f"backup {runs[-1].identity} in {place} lacks:{missing}",

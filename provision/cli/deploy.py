@@ -25,6 +25,7 @@ from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
+    from provision.cluster.steps.operation import Operation
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -222,8 +223,8 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     def show(node: str, line: str) -> None:
         progress(node, with_cluster(line))
 
-    def plan(cluster: Cluster) -> list[Step]:
-        return [step.bound(cluster) for step in examples.plan(cluster, example, options, show)]
+    def plan(cluster: Cluster) -> list[Step[Operation]]:
+        return examples.plan(cluster, example, options, show)
 
     change_services(ctx, plan)
     cluster = open_cluster(ctx)
@@ -282,8 +283,8 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
 
-    def plan(cluster: Cluster) -> list[Step]:
+    def plan(cluster: Cluster) -> list[Step[Operation]]:
         question = f"Remove {', '.join(stacks)}?"
-        return [RemoveStack(name, click.echo).bound(cluster, question) for name in stacks]
+        return [RemoveStack(name, click.echo, question=question) for name in stacks]
 
     change_services(ctx, plan, check=check, consent=consent(yes=yes))

@@ -20,7 +20,7 @@ from provision.cli.operation import (
     open_operation,
 )
 from provision.cli.output import table
-from provision.cluster.steps.step import Step
+from provision.cluster.steps.step import Step, with_approval
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -157,7 +157,7 @@ def _change(
     from provision.cluster.steps.operation import Operation
     from provision.data.commands import evacuation
 
-    def steps(operation: Operation) -> list[Step]:
+    def steps(operation: Operation) -> list[Step[Operation]]:
         target, question = operation.cluster.node(node), ""
         if removal and operation.cluster.declaration.node(target.name).is_server:
             question = f"Remove {target.name} from the cluster? The server keeps its software and "
@@ -167,12 +167,12 @@ def _change(
         moves = []
         if evacuate is not None:
             moves = evacuation(operation, target, evacuate, removed=bool(removal))
-        actions = plan(operation, target.name, [e for step in moves for e in step.effects])
-        own = [action.bound(operation, question, terminal_only=not removal) for action in actions]
+        actions = plan(operation, target.name, [e for step in moves for e in step.effects()])
+        own = with_approval(actions, question, terminal_only=not removal)
         if evacuate is None:
             return own
         # An interrupted move has to end before another one is planned.
-        return moves + [dataclasses.replace(step, repairs=False) for step in own]
+        return moves + [dataclasses.replace(step, as_repair=False) for step in own]
 
     change_cluster(ctx, Operation, steps, complete=not removal, consent=removal)
 

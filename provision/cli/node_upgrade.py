@@ -12,11 +12,12 @@ import click
 
 from provision.cli.context import Settings, common_options, complete_nodes, settings
 from provision.cli.operation import change_cluster, consent, delete_volumes_option, gated
-from provision.cluster.steps.step import Step
+from provision.cluster.steps.step import Step, with_approval
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
+    from provision.cluster.steps.operation import Operation
 
 
 @click.command("upgrade")
@@ -55,19 +56,19 @@ def command(
 
     approval = consent(yes=yes, delete_volumes=delete_volumes)
 
-    def plan(operation: Operation) -> list[Step]:
+    def plan(operation: Operation) -> list[Step[Operation]]:
         cluster, own = operation.cluster, None
         names = list(dict.fromkeys(cluster.node(text).name for text in nodes))
         if playbook:
             names = _hosts(settings(ctx), cluster, playbook, names)
             own = RunOwnPlaybook(str(playbook), partial(_play, settings(ctx), cluster, playbook))
         if settings(ctx).check and (first := steps_before_plan(operation)):
-            return [step.bound(operation) for step in first]
+            return list(first)
         actions = upgrade.steps(operation, names or cluster.declaration.names, own)
         if not actions:
             operation.progress("there are no updates, and no reboot is needed")
         question = "Upgrade these nodes?" if approval.prompt else ""
-        return [action.bound(operation, question) for action in actions]
+        return with_approval(actions, question)
 
     change_cluster(ctx, Operation, plan, consent=approval)
     click.echo(f"finished {playbook}" if playbook else "the nodes are up to date")

@@ -63,9 +63,10 @@ def gated(function: Callable[..., Any]) -> Callable[..., Any]:
 def change_cluster(
     ctx: click.Context,
     kind: type[OperationType],
-    plan: Callable[[OperationType], Sequence[Step]],
+    plan: Callable[[Any], Sequence[Step[Any]]],
     *,
     complete: bool = True,
+    context: Callable[[OperationType], object] = lambda operation: operation,
     **rules: Any,
 ) -> Any:
     """Change the nodes of the selected cluster, and return the result of the last step.
@@ -73,6 +74,7 @@ def change_cluster(
     Parameters:
         kind: the class of the operation, such as ``SwarmOperation``.
         complete: refuse a cluster if some of its machines do not exist.
+        context: returns what the planner and the steps work on.
         rules: arguments of ``executor.execute``.
     """
     from provision.cli.console import open_output
@@ -80,13 +82,14 @@ def change_cluster(
     from provision.cluster.executor.execution import Execution, execute
     from provision.cluster.node_variables import require_readable
 
-    def steps(execution: Execution) -> Sequence[Step]:
+    def steps(execution: Execution) -> Sequence[Step[Operation]]:
         require_readable(execution.cluster)
         operation = execution.operation(kind, complete=complete)
         consul_tls.require_key(execution.cluster)
         if not execution.check:
             consul_tls.ensure(execution.cluster)
-        return plan(operation)
+        execution.context = context(operation)
+        return plan(execution.context)
 
     with open_output(ctx) as output:
         return execute(
@@ -101,16 +104,18 @@ def change_cluster(
 
 def change_services(
     ctx: click.Context,
-    plan: Callable[[Cluster], Sequence[Step]],
+    plan: Callable[[Cluster], Sequence[Step[Operation]]],
     *,
     check: bool = False,
     consent: Consent | None = None,
 ) -> Any:
     """Run steps that change only services and images, and that lock their stacks themselves."""
-    from provision.cluster.executor.execution import execute_as_guest
+    from provision.cluster.executor.execution import execute_as_guest, guest_operation
 
     cluster = open_cluster(ctx)
-    return execute_as_guest(cluster.store, plan(cluster), check=check, consent=consent)
+    steps = plan(cluster)
+    with guest_operation(cluster) as operation:
+        return execute_as_guest(operation, steps, check=check, consent=consent)
 
 
 def open_cluster(ctx: click.Context) -> Cluster:

@@ -103,7 +103,7 @@ def command(
     the volumes, containers and services that would stop, move or be deleted. Nothing changes, so
     --yes, --delete-volumes and --timeout have no effect.
     """
-    from provision.cluster.commands.up.observe import plan
+    from provision.cluster.commands.plan import plan
 
     name = settings(ctx).cluster
     request, arguments = up_arguments(ctx, options)
@@ -161,7 +161,7 @@ def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]
 
 def show_whole(name: str, plan: Plan) -> None:
     """Show a plan with its effects, addresses and warnings."""
-    from provision.cluster.steps.step import RESTART_NOTE
+    from provision.cluster.executor.approval import RESTART_NOTE
 
     show(name, plan)
     for effect in plan.effects:

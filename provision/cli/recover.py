@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import click
 
 from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import change_cluster, consent, gated
 from provision.cli.output import steps
-from provision.cluster.steps.step import Step
+from provision.cluster.steps.step import Step, with_approval
+
+if TYPE_CHECKING:
+    from provision.cluster.steps.operation import Operation
 
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -36,9 +41,9 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
     from provision.cluster.consul import plans, recover
     from provision.cluster.steps.operation import ConsulOperation
 
-    def plan(operation: ConsulOperation) -> list[Step]:
+    def plan(operation: ConsulOperation) -> list[Step[Operation]]:
         actions = plans.recovery(recover.observe(operation))
-        return [action.bound(operation, "Continue?") for action in actions]
+        return with_approval(actions, "Continue?")
 
     change_cluster(ctx, ConsulOperation, plan, consent=consent(yes=yes))
     steps(
@@ -71,10 +76,10 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     from provision.cluster.steps.operation import SwarmOperation
     from provision.cluster.swarm import recover, recovery_plan
 
-    def plan(operation: SwarmOperation) -> list[Step]:
+    def plan(operation: SwarmOperation) -> list[Step[Operation]]:
         name = operation.cluster.node(node).name if node else ""
         actions = recovery_plan.recovery(recover.observe(operation), name)
-        return [action.bound(operation, "Continue?") for action in actions]
+        return with_approval(actions, "Continue?")
 
     change_cluster(ctx, SwarmOperation, plan, complete=False, consent=consent(yes=yes))
     steps(
@@ -100,10 +105,10 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     from provision.cluster.steps.operation import SwarmOperation
     from provision.cluster.swarm import recover, recovery_plan
 
-    def plan(operation: SwarmOperation) -> list[Step]:
+    def plan(operation: SwarmOperation) -> list[Step[Operation]]:
         returned = recover.observe_returned(operation, operation.cluster.node(node))
         question = f"Discard the swarm state on {node}?"
-        return [action.bound(operation, question) for action in recovery_plan.reset(returned)]
+        return with_approval(recovery_plan.reset(returned), question)
 
     change_cluster(ctx, SwarmOperation, plan, complete=False, consent=consent(yes=yes))
     steps([("provision bootstrap swarm", "join it to the swarm")])

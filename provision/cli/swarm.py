@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -13,7 +13,6 @@ from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
     change_cluster,
-    change_services,
     consent,
     gated,
     open_cluster,
@@ -21,7 +20,10 @@ from provision.cli.operation import (
 )
 from provision.cli.output import steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.step import Step, with_approval
+
+if TYPE_CHECKING:
+    from provision.cluster.steps.operation import Operation
 
 role_argument = click.argument(
     "role", type=click.Choice(["worker", "manager", "both"]), default="both"
@@ -38,12 +40,12 @@ def command() -> None:
 
 
 def _change(
-    ctx: click.Context, planner: Callable[..., Sequence[Action[Any]]], *request: Any, **rules: Any
+    ctx: click.Context, planner: Callable[..., Sequence[Step[Any]]], *request: Any, **rules: Any
 ) -> Any:
     from provision.cluster.steps.operation import SwarmOperation
 
-    def plan(operation: SwarmOperation) -> list[Step]:
-        return [step.bound(operation, terminal_only=True) for step in planner(operation, *request)]
+    def plan(operation: SwarmOperation) -> list[Step[Operation]]:
+        return with_approval(planner(operation, *request), terminal_only=True)
 
     return change_cluster(ctx, SwarmOperation, plan, **rules)
 
@@ -189,12 +191,13 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     If the upgrade of a node fails, fix the cause and run this command again to continue.
     """
     from provision.access.swarm import answering_manager, members
+    from provision.cluster.executor.execution import execute_as_guest
     from provision.cluster.steps.operation import SwarmOperation
     from provision.cluster.swarm.upgrade import available, steps_before_plan, swarm_steps
 
     header, rows = ("NODE", "ROLE", "DOCKER", "CHANGES"), list[Sequence[str]]()
 
-    def plan(operation: SwarmOperation) -> Sequence[Action[Any]]:
+    def plan(operation: SwarmOperation) -> Sequence[Step[Any]]:
         if check and (first := steps_before_plan(operation)):
             return first
         upgrades = available(operation)
@@ -207,7 +210,7 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     try:
         if check and open_cluster(ctx).store.imported.exists():  # Only its home can upgrade it.
             with open_operation(ctx, SwarmOperation, exclusive=False) as guest:
-                change_services(ctx, lambda _: [a.bound(guest) for a in plan(guest)], check=True)
+                execute_as_guest(guest, plan(guest), check=True)
         else:
             _change(ctx, plan, check=check)
     finally:
@@ -300,9 +303,9 @@ def restore(
         file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     )
 
-    def plan(operation: SwarmOperation) -> list[Step]:
+    def plan(operation: SwarmOperation) -> list[Step[Operation]]:
         actions = plan_restore(operation, archive, operation.cluster.node(node) if node else None)
-        return [a.bound(operation, "Restore this backup?") for a in (*actions, CopyImages())]
+        return with_approval([*actions, CopyImages()], "Restore this backup?")
 
     change_cluster(ctx, SwarmOperation, plan, consent=consent(yes=yes))
     steps([("provision verify", "check that the cluster works")])

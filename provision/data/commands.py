@@ -1,10 +1,10 @@
-"""Observe and plan the commands for data, and return their steps for the gate."""
+"""Observe and plan the commands for data, and return their steps for the executor."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -13,7 +13,7 @@ from provision.cluster import journal
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import pins, rejoin
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.step import Step, Wrapper, with_approval
 from provision.data import contents, observe
 from provision.data.contents import Backup, Entry, Item, Result
 from provision.data.image_lookup import with_images, with_registries
@@ -37,7 +37,7 @@ _UNPIN_TIMEOUT = 15.0
 
 def back_up(
     backup: BackupRun, keep: Mapping[str, int], *, init: bool = False
-) -> tuple[list[Step], list[Item]]:
+) -> tuple[list[Step[BackupRun]], list[Item]]:
     """Return the steps of a backup, and the table of what it saves and leaves out."""
     operation, repository = backup.operation, backup.repository
     if Path(repository.location).is_relative_to(operation.cluster.store.directory):
@@ -59,7 +59,7 @@ def back_up(
     ]
     if keep and not any(item.result is Result.MISSING for item in items):
         steps.append(Expire(keep, snapshot))
-    return [step.bound(backup) for step in steps], items
+    return steps, items
 
 
 def _without_suspicions(backup: BackupRun, snapshot: Snapshot, items: list[Item]) -> list[Item]:
@@ -79,7 +79,7 @@ def _without_suspicions(backup: BackupRun, snapshot: Snapshot, items: list[Item]
 
 def restore(
     operation: Operation, repository: Repository, named: str | None, request: Request
-) -> list[Step]:
+) -> list[Step[Operation]]:
     """Return the steps that restore data from the named backup, or the latest one that has it."""
     cluster, snapshot = operation.cluster, observe.observe(operation)
     request = replace(request, node=request.node and cluster.node(request.node).name)
@@ -148,7 +148,7 @@ def _latest(
 
 def evacuation(
     operation: Operation, node: Node, wait: float, *, removed: bool = False
-) -> list[Step]:
+) -> list[Step[Operation]]:
     """Return the steps that move all single replicas with data off a node."""
     destroyed = removed and not operation.cluster.declaration.node(node.name).is_server
     planner = partial(move.plan_evacuation, node=node.name, wait=wait, destroyed=destroyed)
@@ -157,7 +157,7 @@ def evacuation(
 
 def rehoming(
     operation: Operation, service: str, named: str | None, *, with_data: bool, empty: bool
-) -> list[Step]:
+) -> list[Step[Operation]]:
     """Return the steps of `cluster home`."""
     node = named and operation.cluster.node(named).name
     planner = partial(move.plan_home, service=service, named=node, with_data=with_data, empty=empty)
@@ -167,7 +167,7 @@ def rehoming(
 
 def _planned(
     operation: Operation, snapshot: Snapshot, planner: Callable[[Snapshot], Plan], *overall: Effect
-) -> list[Step]:
+) -> list[Step[Operation]]:
     """Plan twice, because only the files that get out of use are worth measuring."""
     snapshot = with_images(operation, snapshot)
     effects = (effect for step in planner(snapshot).steps for effect in step.effects())
@@ -176,30 +176,29 @@ def _planned(
     }
     plan = planner(observe.with_copies(operation, snapshot, sources, measure=True))
     pinned = [name for step in plan.steps if isinstance(step, Tie) for name in step.replicas]
-    steps = [
-        replace(
-            step.bound(operation),
-            run=partial(_run, step, operation, pinned),
-            question=clean(plan.question),
-            terminal_only=plan.terminal_only,
-        )
-        for step in plan.steps
-    ]
-    first = [
-        replace(s, details=[*map(clean, plan.notes), *s.details], effects=[*overall, *s.effects])
-        for s in steps[:1]
-    ]
-    return first + steps[1:]
+    steps = [_Resuming(step, pinned) for step in plan.steps]
+    if steps:  # What concerns the whole plan is shown with its first step.
+        steps[0] = replace(steps[0], expected=overall, notes=plan.notes)
+    return with_approval(steps, clean(plan.question), terminal_only=plan.terminal_only)
 
 
-def _run(step: Action[Operation], operation: Operation, pinned: Collection[str]) -> None:
-    """Run a step. After a failure, start the services where their data is complete."""
-    try:
-        step.run(operation)
-    except BaseException:
-        if journal.MOVE.exists(operation.cluster.store):
-            with suppress(NoAnswer):  # The next command does it.
-                rejoin.label_homes(operation)
-                if pinned:
-                    pins.release(operation, _UNPIN_TIMEOUT, only=pinned)
-        raise
+@dataclass(frozen=True)
+class _Resuming(Wrapper[Operation]):
+    """Run a step. After a failure, start the services where their data is complete.
+
+    Parameters:
+        pinned: the services that the plan keeps on their nodes while it runs.
+    """
+
+    pinned: Collection[str]
+
+    def run(self, operation: Operation, /) -> None:
+        try:
+            self.inner.run(operation)
+        except BaseException:
+            if journal.MOVE.exists(operation.cluster.store):
+                with suppress(NoAnswer):  # The next command does it.
+                    rejoin.label_homes(operation)
+                    if self.pinned:
+                        pins.release(operation, _UNPIN_TIMEOUT, only=self.pinned)
+            raise

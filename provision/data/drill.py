@@ -24,7 +24,7 @@ from provision.cluster.executor import caller
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.request import apply
 from provision.cluster.steps.operation import Operation, convert_no_answer
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.step import Step, Wrapper
 from provision.data import copied_settings, drill_cluster
 from provision.data.contents import Backup
 from provision.data.rebuild_steps import AwaitServices, Rebuilding, SetUp
@@ -164,7 +164,7 @@ class _Drill:
         self.services: list[str] = []
         self.isolation: Isolation | None = None
 
-    def plan(self, execution: Execution) -> list[Step]:
+    def plan(self, execution: Execution) -> list[Step[Rebuilding]]:
         saved, name, manifest = self._saved, execution.store.name, self._backup.manifest
         request = drill_cluster.request(saved, name, self._engine.info)
         subnets = unused_subnets(self._engine, name, drill_cluster.old_networks(saved))
@@ -183,15 +183,15 @@ class _Drill:
             )
         details.append("the copy is removed in the end")
         images = manifest.get("pulled")
-        actions = [
+        execution.context = copy
+        steps = [
             _SetUpContainers("containers", request, files, {"driver": "docker"}, notes=details),
             *([_Pull(self, images)] if images else []),
             _Isolate(self),
             *copy.restoring(has_consul=saved.declaration.has_consul),
             _JudgeServices(self._timeout, self),
         ]
-        steps = [action.bound(copy) for action in actions]
-        return [replace(step, run=partial(self._measure, step)) for step in steps]
+        return [_Measured(step, self) for step in steps]
 
     def run(self, store: ClusterStore) -> None:
         """Run the steps. Only a refusal of the plan is an error."""
@@ -230,17 +230,25 @@ class _Drill:
     def _elapsed(self) -> float:
         return time.monotonic() - self._start
 
-    def _measure(self, step: Step) -> None:
+    def measure(self, step: Step[Rebuilding], copy: Rebuilding) -> None:
         began = self._elapsed
-        for line in (step.description, *(f"  {line}" for line in step.details)):
+        for line in (step.describe(), *(f"  {line}" for line in step.details())):
             self.note(line)
         try:
             with convert_no_answer():
-                step.run()
+                step.run(copy)
         except ProvisionError as error:  # Its hint is about a cluster that will be gone.
-            self.findings[RESTORED] = [f"cannot {step.description}: {error}"]
+            self.findings[RESTORED] = [f"cannot {step.describe()}: {error}"]
             raise _StepFailed from error
-        self._measurements.append(Measurement(step.description, self._elapsed - began))
+        self._measurements.append(Measurement(step.describe(), self._elapsed - began))
+
+
+@dataclass(frozen=True)
+class _Measured(Wrapper[Rebuilding]):
+    drill: _Drill
+
+    def run(self, copy: Rebuilding, /) -> None:
+        self.drill.measure(self.inner, copy)
 
 
 class _StepFailed(Exception):
@@ -269,7 +277,7 @@ class _SetUpContainers(SetUp):
 
 
 @dataclass(frozen=True, slots=True)
-class _Pull(Action[Rebuilding]):
+class _Pull(Step[Rebuilding]):
     drill: _Drill
     images: Sequence[str]
 
@@ -291,7 +299,7 @@ class _Pull(Action[Rebuilding]):
 
 
 @dataclass(frozen=True, slots=True)
-class _Isolate(Action[Rebuilding]):
+class _Isolate(Step[Rebuilding]):
     drill: _Drill
 
     def describe(self) -> str:

@@ -13,7 +13,7 @@ from typing import Any, ClassVar
 from provision import whole_file
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap.command import bootstrap
-from provision.cluster.commands.up.changes import Proposal
+from provision.cluster.commands.up.snapshot import Snapshot
 from provision.cluster.consul import backup as consul_backup
 from provision.cluster.executor.execution import Execution, OperationType
 from provision.cluster.model.changes import Effect, Kind, Verb
@@ -23,7 +23,7 @@ from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.cluster.steps import ownership
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import ConsulOperation, SwarmOperation
-from provision.cluster.steps.step import Action, Reach
+from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey.interruption import of_engine
 from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.up import up
@@ -72,7 +72,7 @@ class Rebuilding:
             *self.warn_of_obstacle(),
         ]
 
-    def restoring(self, *, has_consul: bool) -> list[Action[Rebuilding]]:
+    def restoring(self, *, has_consul: bool) -> list[Step[Rebuilding]]:
         """Return the steps from installed machines to a cluster that all commands can use."""
         parts: list[Restore] = [RestoreData()]
         if has_consul and contents.CONSUL in self.backup.index.namelist():
@@ -96,18 +96,18 @@ class Rebuilding:
         LastBackup(self.backup.entry.time, place, self.backup.not_saved()).write(self.store)
         repository_disks.remember(self.store, place)
 
-    def effects(self, proposal: Proposal) -> Iterator[Effect]:
-        yield from proposal.plan.effects
-        if proposal.present:
+    def effects(self, snapshot: Snapshot) -> Iterator[Effect]:
+        yield from snapshot.plan.effects
+        if snapshot.present:
             yield Effect(
                 Verb.REPLACE, Kind.CLUSTER, self.store.name, details="by the one in the backup"
             )
         if "data" not in self.completed:
-            yield from self.workloads.effects(proposal.survey.nodes)
+            yield from self.workloads.effects(snapshot.survey.nodes)
         if not (self.obstacle or "swarm" in self.completed):
-            for manager in proposal.cluster.declaration.managers:
-                yield from of_engine(proposal.survey, manager.name, "if it gets the swarm's state")
-        if any(node.owner.get("consul") for node in proposal.survey.nodes.values()):
+            for manager in snapshot.cluster.declaration.managers:
+                yield from of_engine(snapshot.survey, manager.name, "if it gets the swarm's state")
+        if any(node.owner.get("consul") for node in snapshot.survey.nodes.values()):
             yield Effect(
                 Verb.KEEP,
                 Kind.PART,
@@ -145,7 +145,7 @@ class Rebuilding:
 
 
 @dataclass(frozen=True, slots=True)
-class SetUp(Action[Rebuilding]):
+class SetUp(Step[Rebuilding]):
     """Write saved files into the cluster's directory, then run ``up`` with more arguments."""
 
     machines: str
@@ -175,7 +175,7 @@ class SetUp(Action[Rebuilding]):
         )
 
 
-class Restore(Action[Rebuilding]):
+class Restore(Step[Rebuilding]):
     """A step that must not be repeated, because services may have written since."""
 
     part: ClassVar[str]
@@ -227,7 +227,7 @@ class RestoreSwarm(Restore):
         rebuilding.workloads.restore_swarm(operation, rebuilding.swarm, manager)
 
 
-class Finish(Action[Rebuilding]):
+class Finish(Step[Rebuilding]):
     def describe(self) -> str:
         return "wait for the cluster"
 
@@ -253,7 +253,7 @@ class Finish(Action[Rebuilding]):
 
 
 @dataclass(frozen=True, slots=True)
-class AwaitServices(Action[Rebuilding]):
+class AwaitServices(Step[Rebuilding]):
     """The last step, whose result is the names of the healthy services.
 
     Parameters:

@@ -14,14 +14,15 @@ from typing import Any
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer
 from provision.cluster import journal
-from provision.cluster.commands.up.changes import Proposal
-from provision.cluster.commands.up.observe import propose, require_creatable
+from provision.cluster.commands.up.observe import observe, require_creatable
+from provision.cluster.commands.up.request import UpRequest
+from provision.cluster.commands.up.snapshot import Snapshot
 from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.step import Step
+from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.look import surviving_disks
 from provision.data import copied_settings
 from provision.data.contents import Backup
@@ -62,7 +63,7 @@ def rebuild(
     is_strict = timeout is not None
     awaiting = AwaitServices(START_TIMEOUT if timeout is None else timeout, is_strict=is_strict)
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Rebuilding]]:
         begun = journal.REBUILD.read(execution.store)
         waiting = journal.REBUILT.read(execution.store)
         if begun or not (waiting and _has_swarm(execution, waiting["swarm"])):
@@ -70,36 +71,31 @@ def rebuild(
         backup = Backup.open(repository, execution.store, named or (begun or waiting).get("backup"))
         saved = SavedCluster(backup)
         if waiting.get("backup") == backup.entry.id:
-            rebuilding = Rebuilding(execution, saved, waiting["names"], output, variables)
+            execution.context = Rebuilding(execution, saved, waiting["names"], output, variables)
             note = f"{backup.entry}, is restored already; no data changes"
-            return [replace(awaiting.bound(rebuilding), details=[note])]
+            return [replace(awaiting, notes=[note])]
         completed = begun["completed"] if begun.get("backup") == backup.entry.id else []
         return restoring(execution, saved, completed)
 
-    def restoring(execution: Execution, saved: SavedCluster, completed: list[str]) -> list[Step]:
+    def restoring(
+        execution: Execution, saved: SavedCluster, completed: list[str]
+    ) -> list[Step[Rebuilding]]:
         store, old = execution.store, saved.declaration
         is_new = not store.state_file.exists()
         request = request_for(old, name, servers) if is_new else ClusterRequest(named=servers)
         arguments: dict[str, Any] = {"driver": driver, "driver_options": {}}
         if is_new and not (servers or driver):
             arguments = {"driver": saved.state.driver, "driver_options": saved.state.driver_options}
-        proposal = propose(
-            store,
-            request,
-            execution.sessions,
-            install=True,
-            project=None,
-            variables=variables,
-            **arguments,
-        )
-        raise_failures(proposal.failures, "cannot be adopted")
-        new = proposal.cluster.declaration
+        up_request = UpRequest(request, variables=variables, **arguments)
+        snapshot = observe(store, up_request, execution.sessions)
+        raise_failures(snapshot.failures, "cannot be adopted")
+        new = snapshot.cluster.declaration
         rebuilding = Rebuilding(
             execution, saved, successors(old, new), output, variables, completed
         )
         if "data" not in completed:
-            _refuse_swarms(proposal, saved.backup)
-        require_creatable(proposal)
+            _refuse_swarms(snapshot, saved.backup)
+        require_creatable(snapshot)
         details, files = rebuilding.details(), saved.files
         if saved.backup.entry.cluster != name:
             files, omitted = copied_settings.for_copy(saved)
@@ -109,14 +105,15 @@ def rebuild(
                 "warning: the copy has the original's secrets and settings, and its services reach "
                 "the same servers; `provision drill restore` tries a backup in isolation"
             )
-        effects, files = list(rebuilding.effects(proposal)), files if is_new else {}
-        actions = [
+        effects, files = list(rebuilding.effects(snapshot)), files if is_new else {}
+        execution.context = rebuilding
+        steps = [
             SetUp(", ".join(new.names), request, files, arguments, notes=details, expected=effects),
             *rebuilding.restoring(has_consul=new.has_consul),
             *([] if rebuilding.obstacle else [awaiting]),
         ]
         question = f"Rebuild cluster '{name}' from this backup?"
-        return [action.bound(rebuilding, question) for action in actions]
+        return with_approval(steps, question)
 
     execute(
         workspace,
@@ -139,10 +136,10 @@ def _has_swarm(execution: Execution, identity: str) -> bool:
     return False
 
 
-def _refuse_swarms(proposal: Proposal, backup: Backup) -> None:
-    survey, present = proposal.survey, proposal.present
+def _refuse_swarms(snapshot: Snapshot, backup: Backup) -> None:
+    survey, present = snapshot.survey, snapshot.present
     busy = [f"{name} is in a swarm" for name, node in survey.nodes.items() if node.is_in_swarm]
-    if not journal.REBUILD.exists(proposal.cluster.store):
+    if not journal.REBUILD.exists(snapshot.cluster.store):
         busy += [f"{name} does not answer" for name in survey.silent]
         disks = surviving_disks(present, present.driver.machines(present.spec)) if present else ()
         busy += [f"`provision up` brings the disk of {name} back" for name in disks]

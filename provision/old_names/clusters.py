@@ -17,8 +17,11 @@ from provision.cluster.commands.drills import choice
 from provision.cluster.commands.drills.leaders import FindLeader
 from provision.cluster.commands.monitoring import plan_installation, prometheus_of
 from provision.cluster.commands.up.changes import Plan, compare
+from provision.cluster.commands.up.observe import observe, with_requirements
+from provision.cluster.commands.up.request import UpRequest
+from provision.cluster.commands.up.snapshot import Snapshot
 from provision.cluster.model.declaration import Declaration
-from provision.cluster.model.request import apply
+from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.model.shape import Shape, request_of
 from provision.cluster.placement import hold
 from provision.cluster.steps.operation import Operation
@@ -26,8 +29,10 @@ from provision.cluster.survey.leaders import consul_leader
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.cluster.swarm.install import restart_engines
 from provision.errors import MachineError
+from provision.machines.driver import Progress
 from provision.machines.store import ClusterState, ClusterStore
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
+from provision.transport.pool import SessionPool
 
 CONFIG_CHECK_TASK = "docker : Compare the running Docker with its configuration"
 RESTART_HANDLER = "docker : Restart Docker"
@@ -118,7 +123,7 @@ def change(operation: Operation, manager: Node, member: Member, **args: object) 
 def install_monitoring(operation: Operation, node: str | None) -> Node:
     """Install exporters and Prometheus, and return the node of Prometheus."""
     for step in plan_installation(operation, node):
-        step.run()
+        step.run(operation)
     return prometheus_of(operation.cluster)
 
 
@@ -141,3 +146,18 @@ def require_others(view: ClusterView, node: Node) -> None:
         [other.name for other in group] for group in (view.nodes, view.managers, view.servers)
     )
     choice.follower(choice.Situation(nodes, managers, servers, (), target=node.name))
+
+
+def propose(
+    store: ClusterStore,
+    request: ClusterRequest,
+    sessions: SessionPool,
+    *,
+    progress: Progress = lambda machine, line: None,
+    **options: Any,
+) -> Snapshot:
+    return observe(store, UpRequest(request, **options), sessions, progress)
+
+
+def executable(proposal: Snapshot, sessions: SessionPool, **options: Any) -> Snapshot:
+    return with_requirements(proposal, UpRequest({}, **options), sessions)

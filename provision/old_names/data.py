@@ -8,7 +8,6 @@ from provision.access.homes import Home, Homes, Spec
 from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.cluster.placement import rules
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Step
 from provision.data import commands
 from provision.data.contents import Backup, Part
 from provision.data.planning.restore import Request
@@ -16,14 +15,15 @@ from provision.data.restic import Repository
 from provision.data.snapshot import Snapshot
 from provision.data.steps.placing import Unpack
 from provision.data.steps.saving import BackupRun
+from provision.old_names.steps import FunctionStep, bound
 
 
 class Taking(BackupRun):
     """One backup, whose ``missing`` includes the dumps."""
 
-    def steps(self, keep: Mapping[str, int]) -> list[Step]:
+    def steps(self, keep: Mapping[str, int]) -> list[FunctionStep]:
         self.failed_dumps = self.missing
-        return commands.back_up(self, keep)[0]
+        return [bound(step, self) for step in commands.back_up(self, keep)[0]]
 
     @property
     def failures(self) -> list[str]:
@@ -38,8 +38,9 @@ def steps(
     service: str | None,
     volume: str | None,
     node: str | None,
-) -> list[Step]:
-    return commands.restore(operation, repository, named, Request(service, volume, None, node))
+) -> list[FunctionStep]:
+    planned = commands.restore(operation, repository, named, Request(service, volume, None, node))
+    return [bound(step, operation) for step in planned]
 
 
 def unpack(

@@ -14,8 +14,9 @@ from provision.cluster.executor import unfinished
 from provision.cluster.executor.execution import Execution, Planner, execute, guard_project
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action, Reach, Step
+from provision.cluster.steps.step import Reach, Step
 from provision.machines.driver import Progress
+from provision.old_names.steps import FunctionStep, bound, function_step, with_dry_run
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
@@ -36,28 +37,30 @@ def change(
     prepare: Callable[[Cluster], object] | None = None,
     **options: Any,
 ) -> Any:
-    def steps(execution: Execution) -> list[Step]:
+    def steps(execution: Execution) -> list[FunctionStep]:
         guard_project(execution.store, [Effect(Verb.DELETE, Kind.PART, "")] * destroys)
         if prepare:
             prepare(execution.cluster)
         reach = _REACH.get(scope, Reach.OWNERSHIP)
-        return [
-            replace(step, reach=reach, repairs=not settles, dry_run=step.run if rehearses else None)
-            for step in plan(execution)
+        planned = [
+            step if isinstance(step, FunctionStep) else bound(step, execution.context)
+            for step in execution.phases.flatten(plan(execution))
         ]
+        planned = [replace(step, reach=reach, repairs=not settles) for step in planned]
+        return [with_dry_run(step, step.function) if rehearses else step for step in planned]
 
     return execute(workspace, names, steps, check=rehearses, **options)
 
 
-def run_actions(operation: Operation, actions: Iterable[Action[Operation]]) -> Any:
+def run_actions(operation: Operation, actions: Iterable[Step[Operation]]) -> Any:
     """Return the last action's result. As in 0.5.0, asking and locking are up to the caller."""
     return [None, *(action.run(operation) for action in actions)][-1]
 
 
 def single_step(
     description: str, run: Callable[..., Any], *arguments: Any, **options: Any
-) -> Callable[[Any], list[Step]]:
-    return lambda first: [Step(description, partial(run, first, *arguments, **options))]
+) -> Callable[[Any], list[FunctionStep]]:
+    return lambda first: [function_step(description, partial(run, first, *arguments, **options))]
 
 
 @contextmanager

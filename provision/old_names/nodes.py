@@ -31,7 +31,6 @@ from provision.cluster.nodes.steps import Drain, Leave
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Step, carry_out
 from provision.cluster.survey import effects
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
@@ -41,6 +40,7 @@ from provision.data.commands import evacuation
 from provision.errors import UsageError
 from provision.machines.driver import Progress
 from provision.old_names.gate import operation_on, run_actions
+from provision.old_names.steps import FunctionStep, bound, carry_out, function_step
 from provision.runner.events import Subscriber
 from provision.terminal import clean
 
@@ -79,7 +79,7 @@ def remove(
 ) -> None:
     request["force_cost"] = request.get("force") or request.get("force_cost")
     plan = membership_plan(operation, Request(removed=[node.name], **request))
-    steps = [action.bound(operation, f"Remove {node.name}?") for action in plan]
+    steps = [bound(action, operation, f"Remove {node.name}?") for action in plan]
     carry_out(steps, consent or Consent(yes=True))
 
 
@@ -101,21 +101,24 @@ def removal_steps(
     force_cost: bool = False,
     wait: float,
     move_data: bool = False,
-) -> list[Step]:
+) -> list[FunctionStep]:
     moves = evacuation(operation, node, wait, removed=True) if move_data else []
-    moved = [effect for step in moves for effect in step.effects]
+    moved = [effect for step in moves for effect in step.effects()]
     request = Request(
         removed=[node.name], force=force, force_cost=force or force_cost, wait=wait, moves=moved
     )
     plan = membership_plan(operation, request)
-    return [*moves, *(action.bound(operation, f"Remove {node.name}?") for action in plan)]
+    return [
+        *(bound(step, operation) for step in moves),
+        *(bound(action, operation, f"Remove {node.name}?") for action in plan),
+    ]
 
 
-def demotion(operation: Operation, node: Node, *, force: bool) -> Step:
+def demotion(operation: Operation, node: Node, *, force: bool) -> FunctionStep:
     plan = membership_plan(operation, Request(demoted=[node.name], force_cost=force))
     for cost in plan[0].details():
         operation.progress(cost)
-    return Step(plan[0].describe(), partial(run_actions, operation, plan))
+    return function_step(plan[0].describe(), partial(run_actions, operation, plan))
 
 
 def leave_swarm(
@@ -162,9 +165,9 @@ def start_locked(
         Start(names).run(operation)
 
 
-def protection(visit: Execution, names: Sequence[str]) -> Step:
+def protection(visit: Execution, names: Sequence[str]) -> FunctionStep:
     pin = partial(begin_outage, visit.operation(Operation), visit.survey, names)
-    return Step("pin services without a home to their data", pin)
+    return function_step("pin services without a home to their data", pin)
 
 
 def begin_outage(operation: Operation, survey: Survey, names: Collection[str]) -> None:

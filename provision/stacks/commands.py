@@ -13,7 +13,8 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.source import ImageSource
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.steps.step import CheckableAction
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import CheckableStep
 from provision.compose.stack import Stack
 from provision.errors import ProvisionError
 from provision.stacks.executor import execute
@@ -108,7 +109,7 @@ def remove_stack(cluster: Cluster, name: str, progress: Progress, *, check: bool
 
 
 @dataclass(frozen=True, slots=True)
-class RemoveStack(CheckableAction[Cluster]):
+class RemoveStack(CheckableStep[Operation]):
     name: str
     progress: Progress
 
@@ -118,7 +119,8 @@ class RemoveStack(CheckableAction[Cluster]):
     def effects(self) -> list[Effect]:
         return [Effect(Verb.DELETE, Kind.STACK, self.name)]
 
-    def run(self, cluster: Cluster, /, *, check: bool = False) -> None:
+    def run(self, operation: Operation, /, *, check: bool = False) -> None:
+        cluster = operation.cluster
         if not remove_stack(
             cluster, self.name, lambda line: self.progress("dry run: " * check + line), check=check
         ):

@@ -23,7 +23,8 @@ from provision.cluster.images.push import LineProgress, nodes_without, push
 from provision.cluster.images.source import archive_source
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import FILE
-from provision.cluster.steps.step import Action, CheckableAction
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import CheckableStep, Step
 from provision.compose.stack import Stack
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.resources import resource
@@ -99,7 +100,7 @@ EXAMPLES: Mapping[str, Example] = {
 
 
 @dataclass(frozen=True, slots=True)
-class LoadImage(Action[Cluster]):
+class LoadImage(Step[Operation]):
     """Build an example's image. ``spare`` is an image on all nodes that serves if that fails."""
 
     example: Example
@@ -109,9 +110,9 @@ class LoadImage(Action[Cluster]):
     def describe(self) -> str:
         return f"build {self.example.image}, and load it on the nodes"
 
-    def run(self, cluster: Cluster, /) -> None:
+    def run(self, operation: Operation, /) -> None:
         try:
-            load_image(cluster, self.example, self.progress)
+            load_image(operation.cluster, self.example, self.progress)
         except (MachineError, UsageError) as error:
             if not self.spare:
                 raise
@@ -124,7 +125,7 @@ def _old_build_warning(image: str, fix: str) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Deploy(CheckableAction[Cluster]):
+class Deploy(CheckableStep[Operation]):
     """Deploy an example. The plan of the deployment has the effects on its services."""
 
     name: str
@@ -136,7 +137,8 @@ class Deploy(CheckableAction[Cluster]):
     def describe(self) -> str:
         return f"deploy stack {self.name}"
 
-    def run(self, cluster: Cluster, /, *, check: bool = False) -> None:
+    def run(self, operation: Operation, /, *, check: bool = False) -> None:
+        cluster = operation.cluster
         image = self.image
         if self.spare and not check and nodes_without(cluster, image):
             image = self.spare
@@ -167,7 +169,7 @@ def _add_earlier_names(cluster: Cluster) -> None:
 
 def plan(
     cluster: Cluster, name: str, options: DeployOptions, progress: LineProgress
-) -> list[Action[Cluster]]:
+) -> list[Step[Operation]]:
     """Plan a deployment. Invalid variables and a missing swarm are refused before the build."""
     example = EXAMPLES[name]
     require(cluster, example)

@@ -7,6 +7,7 @@ import sys
 from collections import Counter
 from pathlib import Path
 
+from provision import deprecation
 from tests.contract import python_api
 from tests.contract.import_paths import DELETED, RECORD, load, missing
 
@@ -14,7 +15,8 @@ HOW_TO_FIX = """Add a moved module to provision/old_names/moved.txt, and a moved
 List an internal name without a successor in tests/contract/deleted_names.txt."""
 
 
-def test_exactly_the_deleted_names_cannot_be_imported():
+def test_exactly_the_deleted_names_cannot_be_imported(monkeypatch):
+    monkeypatch.setattr(deprecation, "warn", lambda old, new: None)
     lost = {}
     for module, names in load(RECORD).items():
         lost_names = missing(module, names)

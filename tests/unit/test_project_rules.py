@@ -191,11 +191,10 @@ def test_pages_describe_the_product_and_not_the_work_on_it() -> None:
     assert phrases == []
 
 
-def test_only_actions_build_the_steps_of_the_executor() -> None:
+def test_only_the_old_names_make_steps_from_functions() -> None:
     """A step made from a closure has only the safeguards that its author remembers."""
     builders = set()
     for file in (ROOT / "provision").rglob("*.py"):
-        text = file.read_text(encoding="utf-8")
-        if "provision.cluster.steps" in text and re.search(r"(?<!class )\bStep\(", text):
-            builders.add(file.parent if file.parent.name == "old_names" else file)
+        if re.search(r"\b(FunctionStep|function_step)\(", file.read_text(encoding="utf-8")):
+            builders.add(file.parent)
     assert builders == {ROOT / "provision" / "old_names"}

@@ -29,7 +29,8 @@ from provision.cli.operation import change_services, gated, open_cluster
 from provision.cli.output import progress
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Step
 from provision.errors import TaskFailed, UsageError
 from provision.terminal import clean
 
@@ -53,16 +54,16 @@ def _locked_manager() -> Iterator[Engine]:
         yield engine
 
 
-def _execute(engine: Engine, actions: Sequence[Action[Engine]]) -> None:
-    steps = [action.bound(engine) for action in actions]
+def _execute(steps: Sequence[Step[Operation]]) -> None:
     # Scripts read the output of these commands, so only a dry run prints the effects.
     change_services(click.get_current_context(), lambda _: steps, consent=Consent())
 
 
 @dataclass(frozen=True)
-class _Change(Action[Engine]):
+class _Change(Step[Operation]):
     """Update a service, or remove it if ``change`` is None."""
 
+    engine: Engine
     service: Mapping[str, Any]
     change: Callable[[Spec], Spec] | None
     report: str = ""
@@ -81,7 +82,8 @@ class _Change(Action[Engine]):
             )
         ]
 
-    def run(self, engine: Engine) -> None:
+    def run(self, _: Operation, /) -> None:
+        engine = self.engine
         path, change = f"/services/{self.service['ID']}", self.change
         if change is None:
             engine.delete(path)
@@ -115,8 +117,10 @@ def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
                 click.echo(f"{name}: {current} tasks already")
                 continue
             report = f"{name}: from {current} to {replicas[name]} tasks"
-            changed.append(_Change(service, partial(_with_replicas, replicas[name]), report))
-        _execute(engine, changed)
+            changed.append(
+                _Change(engine, service, partial(_with_replicas, replicas[name]), report)
+            )
+        _execute(changed)
         if changed and not detach:
             _wait(engine, [change.service for change in changed], timeout)
 
@@ -184,7 +188,7 @@ def update(
         if spec == service["Spec"]:
             click.echo(f"{name}: nothing to change")
             return
-        _execute(engine, [_Change(service, change, headers=credentials(spec))])
+        _execute([_Change(engine, service, change, headers=credentials(spec))])
         if not detach:
             _wait(engine, [service], timeout)
     click.echo(f"{name}: updated")
@@ -216,8 +220,10 @@ def rollback(service: str, detach: bool, timeout: float) -> None:
 def rm(names: tuple[str, ...]) -> None:
     """Remove services, if all of them exist."""
     with _locked_manager() as engine:
-        removals = [_Change(find_service(engine, name), None, f"{name}: removed") for name in names]
-        _execute(engine, list({removal.service["ID"]: removal for removal in removals}.values()))
+        removals = [
+            _Change(engine, find_service(engine, name), None, f"{name}: removed") for name in names
+        ]
+        _execute(list({removal.service["ID"]: removal for removal in removals}.values()))
 
 
 def _roll_back(name: str, *, detach: bool, timeout: float) -> None:
@@ -225,7 +231,7 @@ def _roll_back(name: str, *, detach: bool, timeout: float) -> None:
         service = find_service(engine, name)
         if not service.get("PreviousSpec"):
             raise UsageError(f"service {name} cannot be rolled back, because it was never updated")
-        _execute(engine, [_Change(service, dict, query={"rollback": "previous"})])
+        _execute([_Change(engine, service, dict, query={"rollback": "previous"})])
         if not detach:
             _wait(engine, [service], timeout, rolling_back=True)
     click.echo(f"{name}: {'rolling back' if detach else 'rolled back'}")

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -17,6 +18,9 @@ from provision.cli.output import progress, steps
 from provision.cli.shape_options import pairs
 from provision.errors import UsageError
 from provision.terminal import clean
+
+if TYPE_CHECKING:
+    from provision.cluster.steps.operation import Operation
 
 
 @click.command("push")
@@ -58,7 +62,7 @@ def push(
     service update --force SERVICE`.
     """
     from provision.cluster.cluster import Cluster
-    from provision.cluster.executor.execution import execute_as_guest
+    from provision.cluster.executor.execution import execute_as_guest, guest_operation
     from provision.cluster.executor.lock import nodes_locked
     from provision.cluster.images.push import Pushed, nodes_of
     from provision.cluster.images.registry import registry_of
@@ -99,18 +103,17 @@ def push(
     cluster = open_cluster(ctx)
     target_in = registry_of if to_registry else partial(nodes_of, pattern=pattern)
 
-    def plan(cluster: Cluster) -> list[Step]:
+    def plan(cluster: Cluster) -> list[Step[Operation]]:
         target, sources = target_in(cluster), image_sources(cluster, images)
-        pushes = (
+        return [
             PushImages(s, target, force, progress, partial(report, cluster, s)) for s in sources
-        )
-        return [action.bound(cluster) for action in pushes]
+        ]
 
     pushes = plan(cluster)  # Refuse bad input before any wait.
     with nullcontext(cluster) if check else nodes_locked(cluster, partial(progress, "")) as current:
-        execute_as_guest(
-            current.store, pushes if current is cluster else plan(current), check=check
-        )
+        steps = pushes if current is cluster else plan(current)
+        with guest_operation(current) as operation:
+            execute_as_guest(operation, steps, check=check)
     return exit_code
 
 

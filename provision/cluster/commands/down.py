@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from provision.agent.cluster.survey.owner import MARK
 from provision.cluster.cluster import Cluster, no_such_cluster
@@ -21,7 +22,8 @@ from provision.cluster.nodes.former_servers import Departure
 from provision.cluster.nodes.machine_steps import Destroy, RemoveCluster
 from provision.cluster.project.project_links import unlinked
 from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.step import Action, Reach, Step
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey import owner
 from provision.cluster.survey.effects import of_removal
 from provision.cluster.survey.look import look, split_by_state, with_disks
@@ -68,11 +70,11 @@ def down(
     consent = Consent(accept is None, True, prompt=accept, show_effect=show)
     machines: list[Machine] = []
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Any]]:
         store, end = execution.store, Effect(Verb.DELETE, Kind.CLUSTER, name)
         if store.imported.exists():
             question = f"Forget the imported cluster '{name}'?"
-            return [ForgetCluster(store.directory).bound(execution, question)]
+            return [ForgetCluster(store, progress, question=question)]
         if store.read() is None:
             execution.cluster = _reconstruct_cluster(store, has_directory)
         cluster, sessions = execution.cluster, execution.sessions
@@ -83,8 +85,8 @@ def down(
         if forget:
             _refuse_orphans(cluster, created)
             question = f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are."
-            forgetting = ForgetCluster(store.directory, expected=[*_unlock_key(store), end])
-            return [forgetting.bound(execution, question)]
+            losses = [*_unlock_key(store), end]
+            return [ForgetCluster(store, progress, expected=losses, question=question)]
         servers = [machine.name for machine in machines if machine.driver == "static"]
         _read_inventories(cluster, progress)
         is_shown = bool(servers) or accept is not None or execution.check
@@ -101,10 +103,9 @@ def down(
         question = _question(name, created, departure)
         # After the first step, there may be no swarm whose lock a step with effects could renew.
         return [
-            Dissolve(name, departure, expected=[*losses, end]).bound(execution, question),
-            *execution.bind(
-                [Destroy(names, servers, absent=absent), RemoveCluster(names + absent)]
-            ),
+            Dissolve(name, departure, expected=[*losses, end], question=question),
+            Destroy(names, servers, absent=absent),
+            RemoveCluster(names + absent),
         ]
 
     with unlinked(store):
@@ -116,7 +117,7 @@ def down(
 
 
 @dataclass(frozen=True)
-class Dissolve(Action[Execution]):
+class Dissolve(Step[Operation]):
     """Give the cluster up, beginning with its existing servers."""
 
     name: str
@@ -127,34 +128,36 @@ class Dissolve(Action[Execution]):
     def describe(self) -> str:
         return f"remove cluster {self.name}"
 
-    def run(self, execution: Execution, /) -> None:
-        left = self.departure.carry_out(execution.cluster, execution.sessions, execution.progress)
+    def run(self, operation: Operation, /) -> None:
+        progress = operation.machine_progress
+        left = self.departure.carry_out(operation.cluster, operation.sessions, progress)
         for name in self.departure.servers:
             line = "left the cluster; its software stays installed"
-            execution.progress(name, line if name in left else "not part of the cluster any more")
-        execution.sessions.close()
+            progress(name, line if name in left else "not part of the cluster any more")
+        operation.sessions.close()
 
 
 @dataclass(frozen=True)
-class ForgetCluster(Action[Execution]):
+class ForgetCluster(Step[None]):
     """Remove the directory and the Docker contexts of a cluster."""
 
-    directory: Path
+    store: ClusterStore
+    progress: Progress
 
     reach = Reach.WORKSPACE
 
     def describe(self) -> str:
-        return f"remove {self.directory}"
+        return f"remove {self.store.directory}"
 
-    def run(self, execution: Execution, /) -> None:
-        store = execution.store
+    def run(self, _: None, /) -> None:
+        store = self.store
         if state := store.read():
             cluster = Cluster.from_state(store, state)
             for machine in cluster.endpoints:
                 remove_context(ClusterMachine(cluster, machine))
         if store.imported.exists():
             line = "the machines still exist, because they belong to the cluster's home workspace"
-            execution.progress("", line)
+            self.progress("", line)
         store.remove()
 
 

@@ -14,7 +14,7 @@ from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.nodes.data import last_backup
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.step import Step
 from provision.cluster.survey import docker
 from provision.cluster.survey.look import look
 from provision.cluster.swarm import expected_restarts
@@ -65,7 +65,7 @@ class MonitoringStatus:
         return all(error == "" for error in errors) and not faults
 
 
-def plan_installation(operation: Operation, node: str | None) -> list[Step]:
+def plan_installation(operation: Operation, node: str | None) -> list[Step[Operation]]:
     """Return the steps that install exporters on all nodes and Prometheus on one of them.
 
     The choice is saved, so that `up` and `bootstrap` keep it. Run the command again to add new
@@ -96,12 +96,12 @@ def plan_installation(operation: Operation, node: str | None) -> list[Step]:
         ]
     variables = {} if has_consul else {"monitoring_hosts": "all"}
     configuration = ConfigureEngines("monitoring", expected=expected, variables=variables)
-    actions = Declare(host), configuration, AwaitMetrics(host)
-    return [replace(a.bound(operation, terminal_only=True), repairs=False) for a in actions]
+    steps = [Declare(host), configuration, AwaitMetrics(host)]
+    return [replace(step, terminal_only=True, as_repair=False) for step in steps]
 
 
 @dataclass(frozen=True, slots=True)
-class Declare(Action[Operation]):
+class Declare(Step[Operation]):
     host: Node
 
     def describe(self) -> str:
@@ -116,7 +116,7 @@ class Declare(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class AwaitMetrics(Action[Operation]):
+class AwaitMetrics(Step[Operation]):
     host: Node
 
     def describe(self) -> str:

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
-from typing import Any
 
 from provision import grouping
 from provision.access.view import Finding
@@ -23,7 +21,8 @@ from provision.cluster.placement import pins, rejoin
 from provision.cluster.steps import late_lock, ownership
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action, Reach, Step
+from provision.cluster.steps.phases import Phase
+from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey import owner
 from provision.cluster.survey.look import look
 from provision.cluster.swarm import autolock, overlay_repair
@@ -76,7 +75,7 @@ def stop(
     """
     output = output or CommandOutput()
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Operation] | Phase]:
         _refuse_servers(execution.cluster)
         off = (MachineState.STOPPED, MachineState.ABSENT)
         names = [
@@ -85,10 +84,12 @@ def stop(
         if not names:
             return []
         *pinning, stop = plan_stop(Snapshot(execution.cluster.declaration, execution.survey), names)
-        result = f"{len(names)} stopped"
-        return [*execution.bind(pinning), _in_phase(execution, output, stop, result)]
+        return [*pinning, Phase("Machines", [stop], f"{len(names)} stopped")]
 
-    return execute(workspace, name, plan, consent=consent, progress=output.progress) or []
+    return (
+        execute(workspace, name, plan, consent=consent, progress=output.progress, output=output)
+        or []
+    )
 
 
 def start(
@@ -111,7 +112,7 @@ def start(
     """
     output = output or CommandOutput()
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Operation] | Phase]:
         cluster = execution.cluster
         cluster.require_machines()
         states = _states(cluster)
@@ -125,16 +126,16 @@ def start(
         counts = {"started": len(stopped), "running": len(states) - len(stopped)}
         result = ", ".join(f"{count} {text}" for text, count in counts.items() if count)
         return [
-            _in_phase(execution, output, Start(list(stopped)), result),
-            AwaitCluster(list(stopped), timeout).bound((execution, output)),
+            Phase("Machines", [Start(list(stopped))], result),
+            AwaitCluster(list(stopped), timeout),
         ]
 
-    started: Started = execute(workspace, name, plan, progress=output.progress)
+    started: Started = execute(workspace, name, plan, progress=output.progress, output=output)
     return started
 
 
 @dataclass(frozen=True)
-class AwaitCluster(Action[tuple[Execution, CommandOutput]]):
+class AwaitCluster(Step[Operation]):
     """Repair what a shutdown leaves behind, which can be observed only after the start."""
 
     started: Sequence[str]
@@ -145,27 +146,11 @@ class AwaitCluster(Action[tuple[Execution, CommandOutput]]):
     def describe(self) -> str:
         return "wait until the cluster is healthy"
 
-    def run(self, context: tuple[Execution, CommandOutput], /) -> Started:
-        execution, output = context
-        with output.phase("Health") as phase:
-            ownership.require_owner(execution.cluster, execution.sessions)
-            next_step = _wait_until_healthy(_operation(execution, phase), phase, self.timeout)
+    def run(self, operation: Operation, /) -> Started:
+        with operation.output.phase("Health") as phase:
+            ownership.require_owner(operation.cluster, operation.sessions)
+            next_step = _wait_until_healthy(operation.shown_in(phase), phase, self.timeout)
         return Started(self.started, next_step)
-
-
-def _in_phase(
-    execution: Execution, output: CommandOutput, action: Action[Operation], result: str
-) -> Step:
-    def run() -> Any:
-        with output.phase("Machines") as phase:
-            value, phase.result = action.run(_operation(execution, phase)), result
-        return value
-
-    return replace(execution.bind([action])[0], run=run)
-
-
-def _operation(execution: Execution, phase: PhaseOutput) -> Operation:
-    return Operation(execution.cluster, execution.sessions, partial(phase.progress, ""), [phase])
 
 
 def _states(cluster: Cluster) -> dict[str, MachineState]:

@@ -30,7 +30,7 @@ from provision.cluster.images.source import archive_source
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.common import RunPlaybook
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.step import Step
 from provision.machines.store import ClusterStore
 from provision.runner.events import Subscriber
 
@@ -91,7 +91,7 @@ def run(
         MachineError: no manager answers, the image could not be copied, or the playbook failed.
     """
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Operation]]:
         registry = _declare(execution.cluster, node, host, port, image)
         answering_manager(execution.operation(Operation).view)  # The registry needs a swarm.
         if reason := _why_not_packed(execution.cluster, registry):
@@ -108,14 +108,14 @@ def run(
             expected=[effect] if old != registry else [],
             hint="run `provision docker service logs registry` to see the registry's output",
         )
-        return execution.bind([_Prepare(registry, progress), start])
+        return [_Prepare(registry, progress), start]
 
     execute(workspace, name, plan, progress=progress, subscribers=subscribers)
     return registry_of(Cluster.open(workspace, name))
 
 
 @dataclass(frozen=True, slots=True)
-class _Prepare(Action[Operation]):
+class _Prepare(Step[Operation]):
     registry: Registry
     progress: LineProgress
 

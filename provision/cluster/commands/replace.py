@@ -18,6 +18,7 @@ from provision.agent.docker.images import content_of
 from provision.cluster.commands.bootstrap.command import bootstrap, require_valid_settings
 from provision.cluster.commands.up.command import up
 from provision.cluster.commands.up.observe import refuse_lost_keys
+from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name
@@ -31,7 +32,7 @@ from provision.cluster.nodes.planning import CANCEL_HINT, plan_replacement
 from provision.cluster.placement import rejoin
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation, convert_no_answer
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey import effects, versions
 from provision.cluster.survey.model import Survey, Volume
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
@@ -76,7 +77,7 @@ def replace(
     """
     approved: list[list[str]] = []
 
-    def steps(execution: Execution) -> list[Step]:
+    def steps(execution: Execution) -> list[Step[Operation]]:
         require_valid_settings(execution.cluster)
         operation = execution.operation(Operation)
         cluster, old = operation.cluster, operation.cluster.node(node)
@@ -104,7 +105,7 @@ def replace(
         record = versions.prepare(cluster, operation.sessions, skip=silent, check=True)
         if saved and continues:
             operation.progress(f"{old.name}: continuing its interrupted replacement")
-            return [Rebuild(old.name, saved.parts).bound((execution, output))]
+            return [Rebuild(old.name, saved.parts)]
         snapshot = observe(operation, [old.name])
         survey, parts = snapshot.survey, snapshot.state.parts
         is_running = old.name in survey.nodes and survey.nodes[old.name].engine == "running"
@@ -127,8 +128,8 @@ def replace(
             approved.append(losses)
         prepare = Prepare(old.name, selection, parts, has_copy, record)
         return [
-            *execution.bind([prepare, *plan], f"Replace {old.name}, and destroy its machine?"),
-            Rebuild(old.name, parts).bound((execution, output)),
+            *with_approval([prepare, *plan], f"Replace {old.name}, and destroy its machine?"),
+            Rebuild(old.name, parts),
         ]
 
     execute(
@@ -138,11 +139,12 @@ def replace(
         consent=consent or Consent(yes=True),
         progress=output.progress,
         subscribers=[output],
+        output=output,
     )
 
 
 @dataclass(frozen=True)
-class Prepare(Action[Operation]):
+class Prepare(Step[Operation]):
     """Do what can fail while the node is still in service. ``has_copy`` keeps an earlier copy."""
 
     node: str
@@ -176,7 +178,7 @@ class Prepare(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class SaveData(Action[Operation]):
+class SaveData(Step[Operation]):
     node: str
     selection: Selection
 
@@ -195,7 +197,7 @@ class SaveData(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class Rebuild(Action[tuple[Execution, CommandOutput]]):
+class Rebuild(Step[Operation]):
     """Plan and run the rounds that depend on the new machine, under the same lock."""
 
     node: str
@@ -207,11 +209,12 @@ class Rebuild(Action[tuple[Execution, CommandOutput]]):
     def describe(self) -> str:
         return f"create {self.node} again, and let it join the cluster"
 
-    def run(self, context: tuple[Execution, CommandOutput], /) -> None:
-        execution, output = context
-        up(execution.store.root, execution.store.name, {}, driver=None, output=output)
+    def run(self, operation: Operation, /) -> None:
+        store = operation.cluster.store
+        output = operation.output
+        up(store.root, store.name, UpRequest({}), output)
         if self.parts:
-            bootstrap(execution.store.root, execution.store.name, self.parts, output=output)
+            bootstrap(store.root, store.name, self.parts, output=output)
         output.progress(self.node, "replaced")
 
 

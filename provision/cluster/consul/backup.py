@@ -22,7 +22,7 @@ from provision.cluster.consul.snapshot import origin_of
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.leaders import consul_leader
 from provision.cluster.swarm import backup
 from provision.errors import MachineError, UsageError
@@ -100,7 +100,7 @@ def inspect(cluster: Cluster, file: Path, server: Node | None = None) -> str:
 
 def plan_restore(
     operation: ConsulOperation, file: Path, *, with_origin: bool = True
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Save Consul's state in the cluster's directory, then replace it with that of a snapshot.
 
     If the snapshot is from another cluster, this cluster's tokens are added to it, and this
@@ -136,7 +136,7 @@ def restore(operation: ConsulOperation, file: Path) -> None:
 
 
 @dataclass(frozen=True, slots=True)
-class SaveSnapshot(Action[Operation]):
+class SaveSnapshot(Step[Operation]):
     """Keep a way back before Consul is ``restored`` or ``upgraded``."""
 
     change: str
@@ -164,7 +164,7 @@ class SaveSnapshot(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class RestoreSnapshot(Action[Operation]):
+class RestoreSnapshot(Step[Operation]):
     server: Node
     file: Path
 
@@ -184,7 +184,7 @@ class RestoreSnapshot(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class AddManagementToken(Action[Operation]):
+class AddManagementToken(Step[Operation]):
     """Restart the leader, because Consul creates the configured token after an election."""
 
     server: Node

@@ -11,11 +11,11 @@ from provision.cluster.consul.upgrade import Installation, RecordVersions, Upgra
 from provision.cluster.model.upgrade_path import numbers, require_supported
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.errors import UsageError
 
 
-def recovery(remains: Remains) -> list[Action[Operation]]:
+def recovery(remains: Remains) -> list[Step[Operation]]:
     """Form a cluster from the servers that have their data. Raises UsageError."""
     if remains.quorum:
         raise UsageError(
@@ -43,7 +43,7 @@ def recovery(remains: Remains) -> list[Action[Operation]]:
     return [ReplacePeers(remains.survivors, notes=lines), repair]
 
 
-def upgrade(installed: Installation, variables: Mapping[str, object]) -> list[Action[Operation]]:
+def upgrade(installed: Installation, variables: Mapping[str, object]) -> list[Step[Operation]]:
     """Save a snapshot, and upgrade the followers, the leader, then the clients.
 
     Nodes that run the requested version or a newer one are skipped, so an interrupted upgrade can

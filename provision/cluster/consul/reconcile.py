@@ -15,7 +15,7 @@ from provision.access import units
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
 from provision.verify.checks.consul_catalog import read_mismatches
@@ -126,7 +126,7 @@ def restarts(nodes: Iterable[Node], condition: str = "") -> list[Effect]:
 
 
 @dataclass(frozen=True, slots=True)
-class Reconcile(Action[Operation]):
+class Reconcile(Step[Operation]):
     """See ``reconcile``. With ``only_warns``, a failure does not fail the command."""
 
     server: Node

@@ -16,7 +16,7 @@ from provision.access.view import UNREACHABLE, Node
 from provision.cluster.consul.reconcile import restarts
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation, consul_data
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
 from provision.waiting import attempts
@@ -60,7 +60,7 @@ def observe(operation: Operation) -> Remains:
 
 
 @dataclass(frozen=True, slots=True)
-class ReplacePeers(Action[Operation]):
+class ReplacePeers(Step[Operation]):
     """Restart servers, given with their raft IDs, as the only members."""
 
     servers: Mapping[Node, str]

@@ -16,7 +16,7 @@ from provision.cluster.credentials import certificates as x509
 from provision.cluster.credentials import consul_tls
 from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api, consul_security
 from provision.waiting import attempts
@@ -27,7 +27,7 @@ _ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 
 def plan(
     operation: ConsulOperation, secret: str, *, authority: bool = False
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Replace ``gossip``, ``tokens`` or ``certs``, and with ``authority`` also their issuer.
 
     Raises:
@@ -45,7 +45,7 @@ def plan(
         feature, secrets = ("ACLs", "tokens") if secret == "tokens" else ("TLS", "certificates")
         raise UsageError(f"this cluster's Consul has no {feature}, so there are no {secrets}")
     expiring = (consul_security.https, consul_security.authority) if secret == "certs" else ()
-    steps: list[Action[Operation]] = []
+    steps: list[Step[Operation]] = []
     if any(finding.is_final for check in expiring for finding in check.findings(view)):
         # Consul cannot be healthy with these certificates.
         steps += [IssueCertificates(), apply, healthy]
@@ -59,7 +59,7 @@ def plan(
 
 
 @dataclass(frozen=True, slots=True)
-class AddGossipKey(Action[Operation]):
+class AddGossipKey(Step[Operation]):
     """See https://developer.hashicorp.com/consul/api-docs/operator/keyring"""
 
     def describe(self) -> str:
@@ -76,7 +76,7 @@ class AddGossipKey(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class RemoveOldGossipKeys(Action[Operation]):
+class RemoveOldGossipKeys(Step[Operation]):
     def describe(self) -> str:
         return "remove the old gossip key"
 
@@ -88,7 +88,7 @@ class RemoveOldGossipKeys(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class CreateTokens(Action[Operation]):
+class CreateTokens(Step[Operation]):
     def describe(self) -> str:
         return "create new tokens; the old ones are removed once all agents have them"
 
@@ -102,7 +102,7 @@ class CreateTokens(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class IssueCertificates(Action[Operation]):
+class IssueCertificates(Step[Operation]):
     renew: bool = False
 
     def describe(self) -> str:
@@ -120,7 +120,7 @@ class Phase(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class ChangeAuthority(Action[Operation]):
+class ChangeAuthority(Step[Operation]):
     """Change ca.pem, whose first certificate belongs to the authority that signs."""
 
     phase: Phase

@@ -16,7 +16,7 @@ from provision.cluster.consul.reconcile import restarts
 from provision.cluster.model.changes import Effect
 from provision.cluster.model.upgrade_path import numbers, require_valid
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey import versions as record
 from provision.cluster.survey.leaders import consul_leader
 from provision.cluster.survey.software import Software, is_consul_unused
@@ -67,7 +67,7 @@ def observe(operation: ConsulOperation, variables: Mapping[str, object]) -> Inst
 
 
 @dataclass(frozen=True, slots=True)
-class UpgradeAgent(Action[Operation]):
+class UpgradeAgent(Step[Operation]):
     node: Node
     old: str
     new: str
@@ -104,7 +104,7 @@ class UpgradeAgent(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class RecordVersions(Action[Operation]):
+class RecordVersions(Step[Operation]):
     """Show a note, and return the version of Consul on each node."""
 
     note: str = ""

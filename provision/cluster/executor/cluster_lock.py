@@ -33,7 +33,7 @@ class ClusterLock:
         self._lock: Lock | None = None
         self._is_connected = self._is_slow = self._is_broken = self._has_warned = False
 
-    def begin(self, steps: Sequence[Step], observed_at: float) -> bool:
+    def begin(self, steps: Sequence[Step[Any]], observed_at: float) -> bool:
         """Lock if the steps need that, and return whether a deployment may have outdated them."""
         if not _need_lock(steps):
             return False
@@ -41,31 +41,31 @@ class ClusterLock:
             return self._lock.has_missed_changes(time.monotonic() - observed_at)
         return bool(self._lock and self._lock.has_waited)
 
-    def regain(self, step: Step, steps: Sequence[Step]) -> None:
+    def regain(self, step: Step[Any], steps: Sequence[Step[Any]]) -> None:
         """Lock again before an effect, because this machine may have slept or met an election."""
-        is_due = _need_lock(steps) and step.effects and step is not steps[0]
-        if is_due and not (self._is_slow and step.repairs):
+        is_due = _need_lock(steps) and step.effects() and step is not steps[0]
+        if is_due and not (self._is_slow and step.is_repair):
             self.acquire([step])
 
-    def prepare_for(self, step: Step, steps: Sequence[Step]) -> None:
+    def prepare_for(self, step: Step[Any], steps: Sequence[Step[Any]]) -> None:
         """Unlock if a step ends the quorum, because that is impossible afterward."""
         if self._lock:
-            leaving = {e.name for e in step.effects if e.kind in (Kind.MACHINE, Kind.NODE)}
+            leaving = {e.name for e in step.effects() if e.kind in (Kind.MACHINE, Kind.NODE)}
             self._managers.ask_last(leaving)
             is_final = leaving and all(other.reach is Reach.MACHINES for other in steps)
-            if any((e.verb, e.kind) == (Verb.DELETE, Kind.CLUSTER) for e in step.effects) or (
+            if any((e.verb, e.kind) == (Verb.DELETE, Kind.CLUSTER) for e in step.effects()) or (
                 is_final and not self._managers.have_quorum_without(leaving)
             ):
                 self.release()
 
-    def acquire(self, steps: Sequence[Step] = ()) -> bool:
+    def acquire(self, steps: Sequence[Step[Any]] = ()) -> bool:
         """Wait for the lock, and return whether this command has it. Repairs must work without.
 
         Steps that delete something wait for an error to pass, while a quorum of managers runs. One
         that outlasts a lock, such as a full disk, also keeps deployments from storing theirs.
         """
-        deleting = next((s for s in steps if any(effect.destroys for effect in s.effects)), None)
-        retries = deleting and not deleting.repairs and not self._is_broken
+        deleting = next((s for s in steps if any(effect.destroys for effect in s.effects())), None)
+        retries = deleting and not deleting.is_repair and not self._is_broken
         began, self._is_slow = time.monotonic(), False
         for elapsed in attempts(EXPIRY if retries else 0, 1):
             try:
@@ -99,8 +99,8 @@ class ClusterLock:
         return self._managers(*arguments)  # They may be newer than the lock.
 
 
-def _need_lock(steps: Sequence[Step]) -> bool:
-    return any(s.effects or s.disturbs for s in steps if s.reach is not Reach.WORKSPACE)
+def _need_lock(steps: Sequence[Step[Any]]) -> bool:
+    return any(s.effects() or s.disturbs for s in steps if s.reach is not Reach.WORKSPACE)
 
 
 class NoManager(ProvisionError):

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import ExitStack, suppress
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import replace
 from functools import cached_property, partial
@@ -15,25 +15,28 @@ from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import NoAnswer
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.executor import caller, other_project, unfinished
+from provision.cluster.executor.approval import Approval, carry_out, describe
 from provision.cluster.executor.cluster_lock import ClusterLock, Managers, NoManager
 from provision.cluster.model.changes import Effect
 from provision.cluster.project.project_roles import copies_for
 from provision.cluster.steps import late_lock, ownership
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation, convert_no_answer
-from provision.cluster.steps.step import Action, Approval, Reach, Step, carry_out, describe
+from provision.cluster.steps.phases import Phase, Phases
+from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey import owner
 from provision.cluster.survey.look import look, split_by_state
 from provision.cluster.survey.model import Survey
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import Progress
 from provision.machines.store import ClusterStore
+from provision.report.command_output import CommandOutput
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
 OperationType = TypeVar("OperationType", bound=Operation)
 
-Planner = Callable[["Execution"], Sequence[Step]]
+Planner = Callable[["Execution"], Sequence[Step[Any] | Phase]]
 """Observes a cluster and returns the steps. It changes nothing, and may be called repeatedly."""
 
 _running: ContextVar[tuple[Execution, ...]] = ContextVar("running", default=())
@@ -48,6 +51,7 @@ def execute(
     consent: Consent | None = None,
     progress: Progress = lambda machine, line: None,
     subscribers: Sequence[Subscriber] = (),
+    output: CommandOutput | None = None,
 ) -> Any:
     """Plan, check project and owner, ask, lock, and run the steps. Return the last one's result.
 
@@ -57,51 +61,70 @@ def execute(
     Parameters:
         names: the clusters. All are planned and approved before the first one changes.
         check: do a dry run, which the command reports itself.
+        output: shows the plan's phases.
 
     Raises:
         UsageError: the change is refused, or has got an effect that was not approved.
         DryRunFinished: the caller wanted only to see the steps.
     """
-    client, executions, result = caller.current(), list[Execution](), None
+    client = caller.current()
+    is_dry_run = check or client.check
+    executions: list[Execution] = []
     with ExitStack() as cleanup, convert_no_answer():
         for name in [names] if isinstance(names, str) else names:
             store = ClusterStore(workspace, name)
-            executions += [Execution(store, progress, subscribers, check or client.check, cleanup)]
-            executions[-1].settle_and_plan(plan)
+            execution = Execution(store, progress, subscribers, is_dry_run, cleanup, output)
+            execution.settle_and_plan(plan)
+            executions.append(execution)
         steps = [step for execution in executions for step in execution.steps]
-        if check or client.check:
-            return _dry_run(steps, consent)
+        if is_dry_run:
+            return _dry_run(steps, partial(_context_of, executions), consent)
         approval = Approval(steps, consent or client.consent)
         for execution in executions:
             if execution.lock.begin(execution.steps, execution.observed_at) or approval.has_asked:
                 execution.plan(plan)
                 for step in execution.steps:
-                    approval.require(step, step.effects)
+                    approval.require(step, step.effects())
+        result = None
         for execution in executions:
-            for step in execution.steps:
-                execution.lock.regain(step, execution.steps)
-                result = approval.run(replace(step, run=partial(execution.run, step)))
+            with execution.phases:
+                for step in execution.steps:
+                    result = execution.run(step, approval)
     return result
 
 
 def execute_as_guest(
-    store: ClusterStore,
-    steps: Sequence[Step],
+    operation: Operation,
+    steps: Sequence[Step[Operation]],
     *,
     check: bool = False,
     consent: Consent | None = None,
 ) -> Any:
     """Like ``execute``, for steps that anybody with access may run, and that save no state."""
-    guard_project(store, (effect for step in steps for effect in step.effects))
+    guard_project(operation.cluster.store, (effect for step in steps for effect in step.effects()))
     with convert_no_answer():
         if check or caller.current().check:
-            return _dry_run(steps, consent)
-        return carry_out(steps, consent or caller.current().consent)
+            return _dry_run(steps, lambda step: operation, consent)
+        return carry_out(steps, operation, consent or caller.current().consent)
 
 
-def _dry_run(steps: Sequence[Step], consent: Consent | None) -> Any:
+@contextmanager
+def guest_operation(cluster: Cluster) -> Iterator[Operation]:
+    """Yield an operation for steps of ``execute_as_guest`` that show their progress themselves."""
+    with SessionPool() as sessions:
+        yield Operation(cluster, sessions, lambda line: None)
+
+
+def _context_of(executions: Sequence[Execution], step: Step[Any]) -> Any:
+    execution = next(e for e in executions if any(step is other for other in e.steps))
+    return execution.context_of(step)
+
+
+def _dry_run(
+    steps: Sequence[Step[Any]], context_of: Callable[[Step[Any]], Any], consent: Consent | None
+) -> Any:
     """Show steps. Raises DryRunFinished unless the command reports its dry run itself."""
-    result = describe(steps, caller.current().consent.show)
+    result = describe(steps, context_of, caller.current().consent.show)
     if caller.current().check:
         if consent and consent.yes:  # The command would not ask, so its refusal is certain.
             quiet = replace(consent, show=lambda line: None, show_effect=None)
@@ -131,6 +154,7 @@ class Execution:
         subscribers: Sequence[Subscriber],
         check: bool,
         cleanup: ExitStack,
+        output: CommandOutput | None = None,
     ) -> None:
         self._outer = next(
             (e for e in _running.get() if e.store.directory == store.directory), None
@@ -140,7 +164,9 @@ class Execution:
             cleanup.enter_context(store.lock(imported=True))
             cleanup.callback(_running.reset, _running.set((*_running.get(), self)))
         self.subscribers, self.check, self.cleanup = subscribers, check, cleanup
-        self.steps: Sequence[Step] = ()
+        self.output = output or CommandOutput()
+        self.steps: Sequence[Step[Any]] = ()
+        self.phases = Phases()
         self._progress, self._notes = progress, set[tuple[str, str]]()
         self._is_planning, self._is_owner, self.observed_at = False, False, 0.0
         lock = ClusterLock(self._managers, partial(self.progress, ""))
@@ -154,6 +180,14 @@ class Execution:
     @cached_property
     def cluster(self) -> Cluster:
         return self.read_cluster()
+
+    @cached_property
+    def context(self) -> Any:
+        """Return what the steps run on. A planner can set another than the plain ``Operation``."""
+        return self.operation_on(self.cluster, Operation)
+
+    def context_of(self, step: Step[Any]) -> Any:
+        return None if step.reach is Reach.WORKSPACE else self.context
 
     def read_cluster(self) -> Cluster:
         """Return the cluster as it is saved now. Raises UsageError if it is absent or imported."""
@@ -189,32 +223,32 @@ class Execution:
         Parameters:
             complete: refuse a cluster if some of its machines do not exist.
         """
-        operation = self._operation(kind)
+        operation = self.operation_on(self.cluster, kind)
         if self._is_planning:
             self._require_owner(complete=complete)
         return operation
 
-    def bind(
-        self,
-        actions: Iterable[Action[Operation]],
-        question: str = "",
-        *,
-        terminal_only: bool = False,
-    ) -> list[Step]:
-        """Return the steps for the result of a pure planner."""
-        operation = self._operation(Operation)
-        return [a.bound(operation, question, terminal_only=terminal_only) for a in actions]
+    def operation_on(self, cluster: Cluster, kind: type[OperationType]) -> OperationType:
+        """Return an operation with this command's sessions and output. It checks no owner."""
+        return kind(
+            cluster,
+            self.sessions,
+            partial(self.progress, ""),
+            self.subscribers,
+            machine_progress=self.progress,
+            output=self.output,
+        )
 
     def plan(self, planner: Planner) -> None:
         """Observe and plan afresh, and refuse steps that this workspace or project may not run."""
-        for name in ("cluster", "stopped", "survey"):
+        for name in ("cluster", "context", "stopped", "survey"):
             vars(self).pop(name, None)
         self._is_planning, self._is_owner, self.observed_at = True, False, time.monotonic()
         try:
-            self.steps = planner(self)
+            self.steps = self.phases.flatten(planner(self))
         finally:
             self._is_planning = False
-        guard_project(self.store, (effect for step in self.steps for effect in step.effects))
+        guard_project(self.store, (effect for step in self.steps for effect in step.effects()))
         reach = {step.reach for step in self.steps}
         if reach - {Reach.WORKSPACE}:
             self.store.require_home()
@@ -241,14 +275,18 @@ class Execution:
             if not is_changed:
                 raise
         else:
-            if any(step.repairs for step in self.steps) or not self._settle(asks_nodes=True):
+            if any(step.is_repair for step in self.steps) or not self._settle(asks_nodes=True):
                 return
         self.plan(planner)
 
-    def run(self, step: Step) -> Any:
+    def run(self, step: Step[Any], approval: Approval) -> Any:
+        """Run a step under the lock, unless it would now delete something that is not approved."""
+        context = self.context_of(step)
+        self.lock.regain(step, self.steps)
+        approval.require_now(step, context)
         self.lock.prepare_for(step, self.steps)
         with late_lock.offered(self.lock.acquire):
-            return step.run()
+            return self.phases.run(step, context)
 
     def _managers(self) -> Managers:
         if not self.store.state_file.exists():
@@ -260,9 +298,6 @@ class Execution:
         nodes = [*self.cluster.declaration.managers, *self.read_cluster().declaration.managers]
         view = self.cluster.view(sessions, unreachable=UnreachableNodes(retry=0))
         return Managers(view, {node.name for node in nodes}, self.sessions.has_reached)
-
-    def _operation(self, kind: type[OperationType]) -> OperationType:
-        return kind(self.cluster, self.sessions, partial(self.progress, ""), self.subscribers)
 
     def _require_owner(self, *, complete: bool = False) -> None:
         if not self._is_owner:
@@ -277,7 +312,7 @@ class Execution:
         """Finish the work that can be finished, name the rest, and return whether there was any."""
         if self._outer or not self._is_owner:
             return False
-        operation, is_changed = self._operation(Operation), False
+        operation, is_changed = self.operation_on(self.cluster, Operation), False
         for work in unfinished.read(self.store, operation.view if asks_nodes else None):
             if work.finish and not self.check:
                 self.lock.acquire()

@@ -3,16 +3,15 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from provision.cluster.cluster import Cluster
 from provision.cluster.images import push
 from provision.cluster.images.registry import Registry, publish
 from provision.cluster.images.source import ImageSource
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action, CheckableAction
+from provision.cluster.steps.step import CheckableStep, Step
 
 
 @dataclass(frozen=True, slots=True)
-class CopyImages(Action[Operation]):
+class CopyImages(Step[Operation]):
     def describe(self) -> str:
         return "copy images to the nodes"
 
@@ -23,7 +22,7 @@ class CopyImages(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class PushImages(CheckableAction[Cluster]):
+class PushImages(CheckableStep[Operation]):
     """Send images to a registry or to nodes. ``report`` gets the results, including failures."""
 
     source: ImageSource
@@ -35,7 +34,8 @@ class PushImages(CheckableAction[Cluster]):
     def describe(self) -> str:
         return f"push {', '.join(self.source.images)}"
 
-    def run(self, cluster: Cluster, /, *, check: bool = False) -> None:
+    def run(self, operation: Operation, /, *, check: bool = False) -> None:
+        cluster = operation.cluster
         source, target, progress = self.source, self.target, self.progress
         for name in source.images:
             progress("", f"{name} from {source.location}")

@@ -15,7 +15,7 @@ from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.nodes import port_restriction
 from provision.cluster.nodes.data import saved_volumes
-from provision.cluster.nodes.steps import NodeAction, named
+from provision.cluster.nodes.steps import NodeStep, named
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Reach
@@ -26,14 +26,14 @@ from provision.errors import ProvisionError, UsageError
 
 
 @dataclass(frozen=True)
-class _MachineAction(NodeAction):
+class _MachineStep(NodeStep):
     names: Sequence[str]
 
     reach = Reach.MACHINES
 
 
 @dataclass(frozen=True)
-class Stop(_MachineAction):
+class Stop(_MachineStep):
     """Switch machines off, and return their names. ``answering`` are those worth another look."""
 
     answering: Collection[str]
@@ -60,7 +60,7 @@ class Stop(_MachineAction):
         return list(self.names)
 
 
-class Start(_MachineAction):
+class Start(_MachineStep):
     """Start machines together, because managers need a quorum, and renew their certificates."""
 
     repairs = True
@@ -99,7 +99,7 @@ class Start(_MachineAction):
 
 
 @dataclass(frozen=True)
-class IssueCertificates(NodeAction):
+class IssueCertificates(NodeStep):
     """Issue Docker's missing certificates. With ``renew``, also replace some, and install all."""
 
     renew: Sequence[str] = ()
@@ -128,7 +128,7 @@ class IssueCertificates(NodeAction):
 
 
 @dataclass(frozen=True)
-class Release(_MachineAction):
+class Release(_MachineStep):
     """Let other clusters adopt servers."""
 
     opens_ports: bool
@@ -145,7 +145,7 @@ class Release(_MachineAction):
 
 
 @dataclass(frozen=True)
-class Destroy(_MachineAction):
+class Destroy(_MachineStep):
     """Destroy machines with their disks. The driver of ``servers`` only forgets them.
 
     Parameters:
@@ -186,7 +186,7 @@ class Destroy(_MachineAction):
 
 
 @dataclass(frozen=True)
-class Forget(_MachineAction):
+class Forget(_MachineStep):
     """Remove the addresses and files of destroyed machines, and save a new declaration.
 
     Parameters:
@@ -222,7 +222,7 @@ class Forget(_MachineAction):
                 )
 
 
-class RemoveCluster(_MachineAction):
+class RemoveCluster(_MachineStep):
     """Remove what the destroyed machines have shared, and the cluster's directory."""
 
     def describe(self) -> str:

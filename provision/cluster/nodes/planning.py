@@ -16,7 +16,7 @@ from provision.cluster.nodes.machine_steps import Destroy, Forget, Release, Remo
 from provision.cluster.nodes.snapshot import Snapshot
 from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey import effects
 from provision.cluster.survey.effects import Disposal, of_ended_tasks, of_power_off
 from provision.cluster.survey.interruption import of_tasks
@@ -25,7 +25,7 @@ from provision.cluster.survey.restart import fates, services_with_data
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.errors import MachineError, UsageError
 
-Plan = list[Action[Operation]]
+Plan = list[Step[Operation]]
 
 CANCEL_HINT = (
     "the node still has its data, but may be drained; run the same command again, or `provision "
@@ -139,7 +139,7 @@ def plan_replacement(
     snapshot: Snapshot,
     name: str,
     carried: Collection[str],
-    saving: Action[Operation],
+    saving: Step[Operation],
     *,
     force: bool,
     wait: float,

@@ -15,7 +15,7 @@ from provision.cluster.model.changes import Change
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.operation import PRECHECK_TIMEOUT, Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
 from provision.cluster.swarm import rolling
@@ -110,7 +110,7 @@ def apply(cluster: Cluster, names: Collection[str], progress: Progress) -> None:
 
 
 @dataclass(frozen=True, slots=True)
-class Resize(Action[Operation]):
+class Resize(Step[Operation]):
     """Stop a machine that is out of service, and start it with its declared size."""
 
     node: str

@@ -15,7 +15,7 @@ from provision.cluster.nodes import port_restriction
 from provision.cluster.nodes.observe import cluster_state, contents
 from provision.cluster.placement import hold, pins, rejoin
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
-from provision.cluster.steps.step import Action, Reach
+from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey.effects import Disposal, of_ended_tasks
 from provision.cluster.swarm import departure as swarm_departure
 from provision.cluster.swarm import overlay_repair
@@ -26,7 +26,7 @@ from provision.terminal import clean
 
 
 @dataclass(frozen=True, kw_only=True)
-class NodeAction(Action[Operation]):
+class NodeStep(Step[Operation]):
     """A step that may be part of the removal of nodes.
 
     Parameters:
@@ -44,7 +44,7 @@ class NodeAction(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class Declare(NodeAction):
+class Declare(NodeStep):
     """Save a declaration, which `bootstrap` applies if the command is interrupted."""
 
     subject: str
@@ -62,7 +62,7 @@ class Declare(NodeAction):
 
 
 @dataclass(frozen=True)
-class _SetAvailability(NodeAction):
+class _SetAvailability(NodeStep):
     node: str
     identity: str
 
@@ -117,7 +117,7 @@ class Drain(_SetAvailability):
 
 
 @dataclass(frozen=True)
-class Label(NodeAction):
+class Label(NodeStep):
     node: str
     identity: str
     new: Mapping[str, str]
@@ -138,7 +138,7 @@ class Label(NodeAction):
 
 
 @dataclass(frozen=True)
-class Pin(NodeAction):
+class Pin(NodeStep):
     """Keep services without a home with their data. ``homes`` counts their tasks per host name."""
 
     manager: str
@@ -160,7 +160,7 @@ class Pin(NodeAction):
             )
 
 
-class Unpin(NodeAction):
+class Unpin(NodeStep):
     def describe(self) -> str:
         return "unpin the services that run with their data again"
 
@@ -169,7 +169,7 @@ class Unpin(NodeAction):
 
 
 @dataclass(frozen=True)
-class Demote(NodeAction):
+class Demote(NodeStep):
     node: str
 
     def describe(self) -> str:
@@ -188,7 +188,7 @@ class Demote(NodeAction):
 
 
 @dataclass(frozen=True)
-class FinishRole(NodeAction):
+class FinishRole(NodeStep):
     node: str
     parts: Collection[str]
 
@@ -206,7 +206,7 @@ class FinishRole(NodeAction):
 
 
 @dataclass(frozen=True)
-class Leave(NodeAction):
+class Leave(NodeStep):
     """Take a node out of the swarm and Consul, unless a failure since the plan forbids that."""
 
     node: str
@@ -228,7 +228,7 @@ class Leave(NodeAction):
 
 
 @dataclass(frozen=True)
-class UpdateRemaining(NodeAction):
+class UpdateRemaining(NodeStep):
     plays: bool = False
 
     def describe(self) -> str:

@@ -11,7 +11,7 @@ from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.upgrade_plan import System, plan
 from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook, reboot_reason
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm.after_restart import awaited_services
 from provision.cluster.swarm.upgrade import call_apt, observe, parse_changes
 from provision.threads import ThreadPool
@@ -20,7 +20,7 @@ from provision.verify.checks import consul, services
 
 def steps(
     operation: Operation, names: Sequence[str], playbook: RunOwnPlaybook | None = None
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Return the plan for some nodes. This updates their package lists.
 
     Raises:

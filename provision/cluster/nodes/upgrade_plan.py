@@ -9,7 +9,7 @@ from provision.cluster.model.changes import Verb
 from provision.cluster.nodes.upgrade_steps import InstallUpdates, Reboot, RunOwnPlaybook
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm import rolling
 from provision.cluster.swarm.restart_steps import Maintain
@@ -36,7 +36,7 @@ def plan(
     systems: Mapping[str, System],
     failing: Collection[str] = (),
     playbook: RunOwnPlaybook | None = None,
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Return the steps. There are none if all nodes are up to date.
 
     Parameters:
@@ -50,7 +50,7 @@ def plan(
     """
     steps = []
     for name, system in systems.items():
-        work: Action[Operation]
+        work: Step[Operation]
         if playbook:
             work = replace(playbook, node=name)
         elif system.updates is None:

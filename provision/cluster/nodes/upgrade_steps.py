@@ -11,14 +11,14 @@ from provision.access.view import NoAnswer
 from provision.agent.cluster import reboots, upgrades
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm.upgrade import PackageChange, call_apt
 from provision.errors import MachineError
 from provision.terminal import clean, quantity
 
 
 @dataclass(frozen=True, slots=True)
-class InstallUpdates(Action[Operation]):
+class InstallUpdates(Step[Operation]):
     """Install the distribution's updates, except those of Docker and Consul."""
 
     node: str
@@ -36,7 +36,7 @@ class InstallUpdates(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class RunOwnPlaybook(Action[Operation]):
+class RunOwnPlaybook(Step[Operation]):
     """Run a user's playbook on one node.
 
     Parameters:
@@ -64,7 +64,7 @@ class RunOwnPlaybook(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class Reboot(Action[Operation]):
+class Reboot(Step[Operation]):
     """Reboot a node if it needs that by now, and wait until it has another boot ID."""
 
     node: str

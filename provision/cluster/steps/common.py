@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.errors import MachineError
 from provision.verify.checks.base import Check
 
@@ -15,7 +15,7 @@ _OPERATIONS = {"cluster": Operation, "consul": ConsulOperation, "swarm": SwarmOp
 
 
 @dataclass(frozen=True, slots=True)
-class RunPlaybook(Action[Operation]):
+class RunPlaybook(Step[Operation]):
     """Run a shipped playbook that restarts no Engine.
 
     Parameters:
@@ -45,7 +45,7 @@ class RunPlaybook(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class AwaitHealthy(Action[Operation]):
+class AwaitHealthy(Step[Operation]):
     """Wait until the checks of the whole cluster or of one part pass; see ``Operation.settle``."""
 
     part: Literal["cluster", "consul", "swarm"] = "cluster"

@@ -5,7 +5,8 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
@@ -17,6 +18,8 @@ from provision.cluster.node_variables import require_readable, setting
 from provision.cluster.steps import ownership
 from provision.cluster.steps.playbooks import run_playbooks
 from provision.errors import MachineError
+from provision.machines.driver import Progress
+from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, swarm
@@ -51,17 +54,21 @@ def convert_no_answer() -> Iterator[None]:
 @deprecation.keywords(say="progress")
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """A command that works on a cluster.
+    """A command that works on a cluster. Its steps run on this.
 
     Parameters:
         progress: shows a line of progress.
         subscribers: receive the events of playbooks.
+        machine_progress: shows a line about one machine, or with "" about the cluster.
+        output: shows headings and phases.
     """
 
     cluster: Cluster
     sessions: SessionPool
     progress: Callable[[str], None]
     subscribers: Sequence[Subscriber] = ()
+    machine_progress: Progress = field(default=lambda machine, line: None, kw_only=True)
+    output: CommandOutput = field(default_factory=CommandOutput, kw_only=True)
 
     subject: ClassVar[str] = "the cluster"
     """The system that the operation works on, as named in messages."""
@@ -111,6 +118,15 @@ class Operation:
                 ownership.require_owner(cluster, sessions)
                 consul_tls.ensure(cluster)
             yield cls(cluster, sessions, progress, subscribers)
+
+    def reporting_to(self, progress: Progress, subscribers: Sequence[Subscriber]) -> Self:
+        """Return this operation with other receivers of its progress and its events."""
+        return replace(
+            self, progress=partial(progress, ""), machine_progress=progress, subscribers=subscribers
+        )
+
+    def shown_in(self, phase: PhaseOutput) -> Self:
+        return self.reporting_to(phase.progress, [phase])
 
     @property
     def view(self) -> ClusterView:

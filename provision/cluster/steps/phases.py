@@ -2,47 +2,73 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
-from dataclasses import replace
-from functools import partial
+from dataclasses import dataclass
+from typing import Any
 
+from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
-from provision.report.command_output import CommandOutput, PhaseOutput
+from provision.report.command_output import PhaseOutput
 
 
-class Phases:
-    """The output of a command's steps.
+@dataclass(frozen=True, slots=True)
+class Phase:
+    """Steps that the terminal shows as one line. A phase without steps is not shown.
 
     Parameters:
-        cleanup: ends a phase in which an error has occurred.
-
-    Attributes:
-        current: a list with the output of the running phase, for use as subscribers.
-        seconds: the duration of each phase.
+        result: the text after the title. By default, it is what the last step returns.
+        counts_changes: add to it how many tasks of playbooks have changed something.
     """
 
-    def __init__(self, output: CommandOutput, cleanup: ExitStack) -> None:
-        self._output, self._open = output, cleanup.enter_context(ExitStack())
-        self.current: list[CommandOutput | PhaseOutput] = [output]
+    title: str
+    steps: Sequence[Step[Operation]]
+    result: str | None = None
+    counts_changes: bool = False
+
+
+class Phases(ExitStack):
+    """Run steps in their phases. Leaving the ``with`` block with an error fails the open phase.
+
+    Attributes:
+        seconds: the duration of each planned phase.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
         self.seconds: dict[str, float] = {}
+        self._planned: list[Phase] = []
+        self._shown: PhaseOutput | None = None
 
-    def progress(self, machine: str, line: str) -> None:
-        self.current[0].progress(machine, line)
+    def flatten(self, plan: Iterable[Step[Any] | Phase]) -> list[Step[Any]]:
+        """Return the steps of a plan in order, and remember their phases."""
+        steps: list[Step[Any]] = []
+        self._planned = []
+        for entry in plan:
+            if isinstance(entry, Phase):
+                self._planned.append(entry)
+                steps += entry.steps
+            else:
+                steps.append(entry)
+        self.seconds.update({phase.title: 0.0 for phase in self._planned})
+        return steps
 
-    def titled(
-        self, title: str, steps: Sequence[Step], result: Callable[[PhaseOutput], str] | None = None
-    ) -> list[Step]:
-        """Return the steps as one phase. By default, its result is that of the last step."""
+    def run(self, step: Step[Any], context: Any) -> Any:
+        """Run a step, and return its result. Its phase begins and ends if that is due."""
+        for phase in self._planned:
+            if any(step is member for member in phase.steps):
+                return self._run_in(phase, step, context)
+        return step.run(context)
 
-        def run(step: Step) -> None:
-            if not isinstance(phase := self.current[0], PhaseOutput):
-                phase = self.current[0] = self._open.enter_context(self._output.phase(title))
-            summary = step.run()
-            if step is steps[-1]:
-                phase.result = result(phase) if result else summary or ""
-                self._open.close()
-                self.seconds[title], self.current[0] = phase.ended - phase.began, self._output
-
-        self.seconds[title] = 0.0
-        return [replace(step, run=partial(run, step)) for step in steps]
+    def _run_in(self, phase: Phase, step: Step[Operation], operation: Operation) -> Any:
+        shown = self._shown or self.enter_context(operation.output.phase(phase.title))
+        self._shown = shown
+        value = step.run(operation.shown_in(shown))
+        if step is phase.steps[-1]:
+            shown.result = (value or "") if phase.result is None else phase.result
+            if phase.counts_changes:
+                shown.result += f", {shown.changes}"
+            self.close()
+            self.seconds[phase.title] = shown.ended - shown.began
+            self._shown = None
+        return value

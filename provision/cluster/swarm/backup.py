@@ -28,7 +28,7 @@ from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.placement.updates import update
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm.state import (
     CERTIFICATE,
     DIRECTORY,
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class SaveState(Action[Operation]):
+class SaveState(Step[Operation]):
     """Save a manager's state, by default in the cluster's directory, and return its metadata."""
 
     node: str

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from provision.access.swarm import answering_manager
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm import autolock, credentials
 from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.restart_steps import UnlockManagers, effects_of
@@ -15,7 +15,7 @@ from provision.errors import UsageError
 
 
 @dataclass(frozen=True, slots=True)
-class RotateTokens(Action[Operation]):
+class RotateTokens(Step[Operation]):
     """Replace join tokens."""
 
     roles: Sequence[str] = credentials.ROLES
@@ -30,7 +30,7 @@ class RotateTokens(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class RotateAuthority(Action[Operation]):
+class RotateAuthority(Step[Operation]):
     """Replace the swarm's certificate authority, or finish doing so."""
 
     def describe(self) -> str:
@@ -41,7 +41,7 @@ class RotateAuthority(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class SetAutolock(Action[Operation]):
+class SetAutolock(Step[Operation]):
     """Switch autolock on or off, and save the key in the cluster's secrets."""
 
     enabled: bool
@@ -58,7 +58,7 @@ class SetAutolock(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class SaveUnlockKey(Action[Operation]):
+class SaveUnlockKey(Step[Operation]):
     """Save and return the unlock key, or a new one."""
 
     rotate: bool = False
@@ -75,7 +75,7 @@ class SaveUnlockKey(Action[Operation]):
         return autolock.save_key(operation)
 
 
-def plan_update(operation: Operation, step: Action[Operation]) -> list[Action[Operation]]:
+def plan_update(operation: Operation, step: Step[Operation]) -> list[Step[Operation]]:
     """Plan a change of the swarm's settings. Raises NoAnswer if there is no quorum."""
     credentials.swarm_settings(operation.view, answering_manager(operation.view))
     return [step]

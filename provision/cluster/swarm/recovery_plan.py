@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.interruption import of_engine, of_tasks, running_on
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import recover, restore_steps
@@ -29,7 +29,7 @@ from provision.verify.checks.programs import FATAL_UPDATE
 _LOCKED = "a locked state (https://github.com/moby/moby/issues/36852)"
 
 
-def recovery(remains: recover.Remains, name: str = "") -> list[Action[Operation]]:
+def recovery(remains: recover.Remains, name: str = "") -> list[Step[Operation]]:
     """Make one node the only manager. `bootstrap swarm` lets the others join again.
 
     Parameters:
@@ -60,7 +60,7 @@ def recovery(remains: recover.Remains, name: str = "") -> list[Action[Operation]
     node, own, survey, tasks = kept.node, copies.pop(kept), remains.survey, remains.tasks
     summary = list(losses(kept, list(copies), lost))
     effects = [Effect(Verb.REPLACE, Kind.PART, "the swarm's managers")]
-    steps: list[Action[Operation]] = []
+    steps: list[Step[Operation]] = []
     if remains.begun:
         summary.append(f"the previous state is saved in {remains.backup}")
     else:
@@ -134,7 +134,7 @@ def losses(
         )
 
 
-def reset(returned: recover.ReturnedManager) -> list[Action[Operation]]:
+def reset(returned: recover.ReturnedManager) -> list[Step[Operation]]:
     """Make a manager leave the old swarm after a recovery has discarded it.
 
     Raises:
@@ -169,7 +169,7 @@ def restore(
     name: str = "",
     *,
     is_begun: bool = False,
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Restore a backup on one manager, and let all nodes of the cluster join it.
 
     Parameters:

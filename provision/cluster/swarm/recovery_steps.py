@@ -21,7 +21,7 @@ from provision.cluster.placement import hold, rejoin
 from provision.cluster.placement.restored import pin_to_data
 from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import backup
 from provision.cluster.swarm.recover import STEP_DOWN_TIMEOUT, has_leader
@@ -38,7 +38,7 @@ ELECTION_TIMEOUT = 180.0
 
 
 @dataclass(frozen=True, slots=True)
-class BeginRecovery(Action[Operation]):
+class BeginRecovery(Step[Operation]):
     """Save a manager's state, and record what cannot be observed once it leads."""
 
     node: Node
@@ -57,7 +57,7 @@ class BeginRecovery(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class LeadAlone(Action[Operation]):
+class LeadAlone(Step[Operation]):
     """Make a node the only manager of the swarm whose state it has, unless it has a leader.
 
     Parameters:
@@ -90,7 +90,7 @@ class LeadAlone(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class PinToData(Action[Operation]):
+class PinToData(Step[Operation]):
     """See ``pin_to_data``."""
 
     manager: Node
@@ -105,7 +105,7 @@ class PinToData(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class RememberLabels(Action[Operation]):
+class RememberLabels(Step[Operation]):
     leaving: Sequence[str]
 
     def describe(self) -> str:
@@ -116,7 +116,7 @@ class RememberLabels(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class DiscardState(Action[Operation]):
+class DiscardState(Step[Operation]):
     """Make a manager without a quorum leave the swarm with the ID ``swarm``."""
 
     node: Node
@@ -146,7 +146,7 @@ class DiscardState(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class RemoveManagers(Action[Operation]):
+class RemoveManagers(Step[Operation]):
     """Remove all managers but one, and the nodes with these names or IDs, which were managers."""
 
     manager: Node
@@ -169,7 +169,7 @@ class RemoveManagers(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class EndRecovery(Action[Operation]):
+class EndRecovery(Step[Operation]):
     manager: Node
     tasks: Sequence[str]
 

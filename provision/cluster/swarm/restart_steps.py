@@ -12,7 +12,7 @@ from typing import Any
 from provision.access.view import Node
 from provision.cluster.model.changes import Effect
 from provision.cluster.steps.operation import Operation, convert_no_answer
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.effects import of_temporary_containers
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import of_restart
@@ -28,7 +28,7 @@ def effects_of(survey: Survey, name: str) -> list[Effect]:
 
 
 @dataclass(frozen=True, slots=True)
-class Maintain(Action[Operation]):
+class Maintain(Step[Operation]):
     """Take a node out of service, run steps on it, and bring it back even if one of them fails.
 
     Parameters:
@@ -40,8 +40,8 @@ class Maintain(Action[Operation]):
     """
 
     node: str
-    work: Sequence[Action[Operation]]
-    afterward: Sequence[Action[Operation]] = ()
+    work: Sequence[Step[Operation]]
+    afterward: Sequence[Step[Operation]] = ()
     label: str = ""
     wait: float = DRAIN_TIMEOUT
     force: bool = True
@@ -100,7 +100,7 @@ class Maintain(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class ConfigureEngines(Action[Operation]):
+class ConfigureEngines(Step[Operation]):
     """Run a playbook with the role docker, and restart the Engines that it has outdated."""
 
     playbook: str
@@ -121,7 +121,7 @@ class ConfigureEngines(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class FinishRestarts(Action[Operation]):
+class FinishRestarts(Step[Operation]):
     """Bring back some or all of the nodes whose restart was interrupted."""
 
     names: Sequence[str] = ()
@@ -136,7 +136,7 @@ class FinishRestarts(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class UnlockManagers(Action[Operation]):
+class UnlockManagers(Step[Operation]):
     """Unlock the locked managers, and return them."""
 
     repairs = True

@@ -8,7 +8,7 @@ from __future__ import annotations
 from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.look import look
 from provision.cluster.swarm import backup, recovery_plan
 from provision.cluster.swarm.restore_steps import digest
@@ -18,7 +18,7 @@ from provision.errors import MachineError
 
 def plan_restore(
     operation: Operation, content: bytes, node: Node | None = None
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Observe the nodes, and return the steps of ``recovery_plan.restore``.
 
     Raises:

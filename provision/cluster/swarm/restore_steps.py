@@ -17,7 +17,7 @@ from provision.cluster import journal
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import hold, pins, rejoin
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm import overlay_repair
 from provision.cluster.swarm.backup import About
 from provision.cluster.swarm.credentials import swarm_settings
@@ -33,7 +33,7 @@ def digest(content: bytes) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class CopyState(Action[Operation]):
+class CopyState(Step[Operation]):
     node: Node
     content: bytes = field(repr=False)
 
@@ -48,7 +48,7 @@ class CopyState(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class ReturnLabels(Action[Operation]):
+class ReturnLabels(Step[Operation]):
     """Keep the labels for their nodes. The manager has the entry of the one that was backed up."""
 
     manager: Node
@@ -69,7 +69,7 @@ class ReturnLabels(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class UpdateMembers(Action[Operation]):
+class UpdateMembers(Step[Operation]):
     """Make the swarm's entries agree with the nodes that are in it, whose IDs are ``present``."""
 
     manager: Node
@@ -93,7 +93,7 @@ class UpdateMembers(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class StartServices(Action[Operation]):
+class StartServices(Step[Operation]):
     swarm: str
 
     def describe(self) -> str:
@@ -108,7 +108,7 @@ class StartServices(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class EndRestore(Action[Operation]):
+class EndRestore(Step[Operation]):
     def describe(self) -> str:
         return "wait until the services run with their data"
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey import restart
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.restart_steps import FinishRestarts, Maintain, effects_of
@@ -30,8 +30,8 @@ class Snapshot:
 
 
 def plan(
-    snapshot: Snapshot, steps: Sequence[Maintain], waits: Sequence[Action[Operation]] = ()
-) -> list[Action[Operation]]:
+    snapshot: Snapshot, steps: Sequence[Maintain], waits: Sequence[Step[Operation]] = ()
+) -> list[Step[Operation]]:
     """Put steps in order, and add their effects.
 
     Parameters:
@@ -44,7 +44,7 @@ def plan(
     survey, interrupted = snapshot.survey, snapshot.interrupted
     by_node = {step.node: step for step in steps}
     order = restart.in_order(by_node, survey, interrupted)
-    result: list[Action[Operation]] = []
+    result: list[Step[Operation]] = []
     returned: dict[str, bool] = {}
     if others := sorted(set(interrupted) - set(order[:1])):
         result.append(FinishRestarts(others))

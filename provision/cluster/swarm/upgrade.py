@@ -23,7 +23,7 @@ from provision.cluster.placement import hold
 from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.playbooks import TASK_TIMEOUT
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order, is_idle
 from provision.cluster.swarm import autolock, rolling
@@ -110,7 +110,7 @@ def steps_before_plan(operation: Operation) -> list[FinishRestarts]:
 
 def swarm_steps(
     operation: Operation, rows: Sequence[Upgrade], *, keep_backup: bool, force: bool
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Plan the upgrade of the outdated nodes. Raises MachineError if it is refused.
 
     Parameters:
@@ -135,7 +135,7 @@ def swarm_steps(
 
 def machine_steps(
     operation: Operation, survey: Survey, names: Sequence[str]
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Plan the upgrade of some machines, which need not be in a swarm. Raises MachineError."""
     view = operation.view
     unfinished = [node.name for node in interrupted(view, names)]
@@ -158,13 +158,13 @@ def machine_steps(
     return _installation(unaffected) + rolling.plan(rolling.Snapshot(survey, unfinished), steps)
 
 
-def _installation(names: Sequence[str]) -> list[Action[Operation]]:
+def _installation(names: Sequence[str]) -> list[Step[Operation]]:
     purpose = f"upgrade Docker on {', '.join(names)}"
     return [RunPlaybook("docker_upgrade", purpose, limit=names)] if names else []
 
 
 @dataclass(frozen=True, slots=True)
-class EndUpgrade(Action[Operation]):
+class EndUpgrade(Step[Operation]):
     """Remove a node's label, and give it its declared availability."""
 
     entry: Member

@@ -10,7 +10,7 @@ from typing import Any
 from provision.access import homes
 from provision.agent.docker.service_state import is_job
 from provision.cluster.placement.rejoin import user_labels
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.data.contents import DUMP, Item, Part, Result
 from provision.data.inventory.images import account_images
 from provision.data.inventory.mounts import READ_ONLY, account
@@ -41,7 +41,7 @@ def _account_dumps(snapshot: Snapshot) -> Iterator[Item]:
             yield Item("dump", service, "", {}, Result.UNPROTECTED, "no task runs")
 
 
-def plan_backup(snapshot: Snapshot, items: Sequence[Item]) -> list[Action[BackupRun]]:
+def plan_backup(snapshot: Snapshot, items: Sequence[Item]) -> list[Step[BackupRun]]:
     """Return the steps that save a table's items: data, dumps, images, and last the index."""
     saved = [item for item in items if item.result is Result.SAVED]
     data = [item for item in saved if item.kind in _DATA_KINDS]

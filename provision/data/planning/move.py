@@ -8,7 +8,7 @@ from collections.abc import Collection
 from provision.access.homes import Home, data_of, replicas
 from provision.cluster.model.changes import Kind, Verb
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.planning.placement import Group, Plan, data_effect, switch
 from provision.data.snapshot import Snapshot
@@ -121,7 +121,7 @@ def _plan_existing_copy(group: Group, home: Home, node: str) -> Plan:
 
 def _move(
     group: Group, node: str, wait: float = DRAIN_TIMEOUT, ending: Collection[Kind] = ()
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Return the steps that move services with their data. The old node keeps its copy.
 
     Parameters:

@@ -10,7 +10,7 @@ from provision.access.homes import Home
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement.rules import candidates
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.contents import kind_of
 from provision.data.planning.restarts import services_at_homes, with_restarts
@@ -24,7 +24,7 @@ from provision.stacks.specs import Row, image_of, is_within, named_volumes
 class Plan:
     """Steps, and what the user has to know and to approve first."""
 
-    steps: Sequence[Action[Operation]]
+    steps: Sequence[Step[Operation]]
     notes: Sequence[str] = ()
     question: str = ""
     terminal_only: bool = False
@@ -227,12 +227,12 @@ class Group:
     def restart_on(
         self,
         node: str,
-        steps: Sequence[Action[Operation]],
+        steps: Sequence[Step[Operation]],
         *,
         verb: Verb = Verb.RESTART,
         wait: float = DRAIN_TIMEOUT,
         ending: Collection[Kind] = (),
-    ) -> list[Action[Operation]]:
+    ) -> list[Step[Operation]]:
         """Return steps that put the data on a node, between the stop and the start of its users.
 
         Parameters:

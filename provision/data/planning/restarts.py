@@ -13,7 +13,7 @@ from provision.agent.docker.service_state import is_job
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import rules
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.snapshot import Snapshot
 from provision.data.steps.looking import LookAgain
@@ -40,7 +40,7 @@ class _DataChange:
     new_homes: Sequence[Home]
 
     @classmethod
-    def of(cls, steps: Sequence[Action[Operation]]) -> _DataChange:
+    def of(cls, steps: Sequence[Step[Operation]]) -> _DataChange:
         switched: dict[str, list[str]] = {}
         outdated: Mapping[str, Sequence[str]] = {}
         new_homes: list[Home] = []
@@ -87,12 +87,12 @@ class _Users:
 def with_restarts(
     snapshot: Snapshot,
     members: Sequence[Home],
-    steps: Sequence[Action[Operation]],
+    steps: Sequence[Step[Operation]],
     *,
     following: Sequence[str] = (),
     verb: Verb = Verb.RESTART,
     wait: float = DRAIN_TIMEOUT,
-) -> list[Action[Operation]]:
+) -> list[Step[Operation]]:
     """Stop the writers before these steps, and let every user see the new files after them.
 
     Parameters:
@@ -120,7 +120,7 @@ def with_restarts(
     )
     homes_of_services = [home for home in change.new_homes if home.service in snapshot.specs]
 
-    plan: list[Action[Operation]] = []
+    plan: list[Step[Operation]] = []
     if tie.homes or tie.replicas or tie.volumes:
         plan.append(tie)
     if following:

@@ -11,7 +11,7 @@ from provision.access import homes
 from provision.access.homes import Home
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.data.contents import Backup, Part, Result
 from provision.data.planning.placement import Group, Plan, switch
 from provision.data.planning.restarts import with_restarts
@@ -359,7 +359,7 @@ def _plan_per_node(
         if request.service in snapshot.specs and request.service not in users:
             sources = ", ".join(target.sources)
             notes.append(f"note: no task of {request.service} uses {sources} on {target.node} now")
-    steps: list[Action[Operation]] = [
+    steps: list[Step[Operation]] = [
         switch(snapshot, step.node, step.sources) for step in unpack_steps
     ]
     if affected_homes:  # Their data has to be marked again, because it gets other files.

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.data import contents, observe
 from provision.data.contents import Backup, Entry
 from provision.data.inventory import retention
@@ -19,7 +19,7 @@ from provision.terminal import clean
 
 
 @dataclass(frozen=True)
-class Expire(Action[BackupRun]):
+class Expire(Step[BackupRun]):
     """Delete this cluster's expired backups, and the parts that no remaining backup needs.
 
     Parameters:

@@ -19,7 +19,7 @@ from provision.cluster.images.names import add_name, version_name
 from provision.cluster.nodes.data import archives
 from provision.cluster.placement.updates import update
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.data.contents import Backup, Part
 from provision.data.observe import observe_swarm
 from provision.stacks.releases import History
@@ -39,7 +39,7 @@ def _tags(part: Part) -> dict[str, str]:
 
 
 @dataclass(frozen=True)
-class LoadImages(Action[Operation]):
+class LoadImages(Step[Operation]):
     backup: Backup = field(repr=False)
     part: Part
     node: str

@@ -11,7 +11,7 @@ from provision.access.swarm import answering_manager
 from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import Node
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.data.snapshot import Snapshot, declared_mounts
 from provision.errors import ProvisionError
 from provision.stacks import final_look
@@ -23,7 +23,7 @@ from provision.terminal import clean
 
 
 @dataclass(frozen=True)
-class LookAgain(Action[Operation]):
+class LookAgain(Step[Operation]):
     """Fail if tasks lack the files that were put in place, or others that the plan has not named.
 
     Parameters:

@@ -22,7 +22,7 @@ from provision.cluster.placement.homes import marked, record
 from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, set_labels, update
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.data.contents import Backup, Part
 from provision.data.steps.waiting import wait_until_running
 from provision.stacks.specs import Row, Spec, with_mounts
@@ -36,7 +36,7 @@ Labels = Mapping[str, Mapping[str, str]]
 
 
 @dataclass(frozen=True)
-class Unpack(Action[Operation]):
+class Unpack(Step[Operation]):
     """Unpack sources of a backup beside the present ones, which do not change."""
 
     backup: Backup = field(repr=False)
@@ -64,7 +64,7 @@ class Unpack(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class Transfer(Action[Operation]):
+class Transfer(Step[Operation]):
     """Copy sources to another node, beside the present ones there."""
 
     origin: str
@@ -89,7 +89,7 @@ class Transfer(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class Tie(Action[Operation]):
+class Tie(Step[Operation]):
     """Keep services with their data, before anything replaces their tasks.
 
     Parameters:
@@ -141,7 +141,7 @@ def add_mounts(engine: Engine, service: str, mounts: Sequence[Spec]) -> None:
 
 
 @dataclass(frozen=True)
-class Stop(Action[Operation]):
+class Stop(Step[Operation]):
     """Stop the writers of some data, and wait for their last writes.
 
     Parameters:
@@ -170,7 +170,7 @@ class Stop(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class Switch(Action[Operation]):
+class Switch(Step[Operation]):
     """Put unpacked files, or none, in place of the present ones, which are kept.
 
     A container keeps the folder that it has mounted, so ``Start`` replaces all that run now.
@@ -191,7 +191,7 @@ class Switch(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class CreateVolumes(Action[Operation]):
+class CreateVolumes(Step[Operation]):
     """Create volumes that bind folders as another node has them, whatever a file says later.
 
     Parameters:
@@ -212,7 +212,7 @@ class CreateVolumes(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class SetHomes(Action[Operation]):
+class SetHomes(Step[Operation]):
     """Mark the data of services on their nodes, and put these homes into the journal.
 
     Parameters:
@@ -239,7 +239,7 @@ class SetHomes(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class Follow(Action[Operation]):
+class Follow(Step[Operation]):
     """Let services that only read some data run at its home, wherever that is."""
 
     readers: Sequence[str]
@@ -255,7 +255,7 @@ class Follow(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class Start(Action[Operation]):
+class Start(Step[Operation]):
     """Apply the journal: label the homes, start the writers, and restart the readers."""
 
     homes: Sequence[Home]
@@ -270,7 +270,7 @@ class Start(Action[Operation]):
 
 
 @dataclass(frozen=True)
-class Reserve(Action[Operation]):
+class Reserve(Step[Operation]):
     """Choose the home of a service before its deployment."""
 
     service: str

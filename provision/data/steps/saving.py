@@ -21,7 +21,7 @@ from provision.cluster.consul import backup as consul_backup
 from provision.cluster.images.export import export
 from provision.cluster.nodes.data import archives, last_backup
 from provision.cluster.steps.operation import SwarmOperation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm import backup as swarm_backup
 from provision.data import contents
 from provision.data.contents import Item, Part, Result
@@ -80,12 +80,12 @@ class BackupRun:
             return error if error.message else MachineError("it failed without a message")
         return None
 
-    def announce(self, step: Action[BackupRun]) -> None:
+    def announce(self, step: Step[BackupRun]) -> None:
         self.operation.progress(clean(step.describe().replace("save", "saving", 1)))
 
 
 @dataclass(frozen=True)
-class CreateRepository(Action[BackupRun]):
+class CreateRepository(Step[BackupRun]):
     place: str
 
     def describe(self) -> str:
@@ -97,7 +97,7 @@ class CreateRepository(Action[BackupRun]):
 
 
 @dataclass(frozen=True)
-class SaveData(Action[BackupRun]):
+class SaveData(Step[BackupRun]):
     """Save sources of one node as they are at one moment, under the names in ``part``.
 
     Parameters:
@@ -131,7 +131,7 @@ class SaveData(Action[BackupRun]):
 
 
 @dataclass(frozen=True)
-class SaveDump(Action[BackupRun]):
+class SaveDump(Step[BackupRun]):
     service: str
     node: str
     command: str = field(repr=False)
@@ -158,7 +158,7 @@ class SaveDump(Action[BackupRun]):
 
 
 @dataclass(frozen=True)
-class SaveImages(Action[BackupRun]):
+class SaveImages(Step[BackupRun]):
     """Save images with all their layers. If the node cannot, try each one on every node.
 
     Parameters:
@@ -200,7 +200,7 @@ class SaveImages(Action[BackupRun]):
 
 
 @dataclass(frozen=True)
-class SaveIndex(Action[BackupRun]):
+class SaveIndex(Step[BackupRun]):
     """Store the file that makes the parts a backup.
 
     Parameters:

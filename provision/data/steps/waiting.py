@@ -11,7 +11,7 @@ from provision.agent.docker.service_state import assess
 from provision.cluster.placement import pins
 from provision.cluster.placement.rules import allowed
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
+from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import latest_error
 from provision.data.observe import observe
 from provision.data.snapshot import Snapshot
@@ -22,7 +22,7 @@ from provision.waiting import attempts
 
 
 @dataclass(frozen=True)
-class AwaitServices(Action[Operation]):
+class AwaitServices(Step[Operation]):
     """Wait until services run, and fail if a task still has the previous files.
 
     Parameters:

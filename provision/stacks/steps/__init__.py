@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from provision.cluster.steps.step import Action
+from provision.cluster.steps import step
 from provision.stacks.nodes import Nodes
 
 
-class Step(Action[Nodes]):
+class Step(step.Step[Nodes]):
     """A step on a stack. It describes what it has done, as in "Created service shop_db".
 
     Attributes:

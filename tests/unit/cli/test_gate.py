@@ -13,8 +13,9 @@ from provision.cluster.commands.sharing.exporting import export
 from provision.cluster.executor import caller, execution, unfinished
 from provision.cluster.model.changes import Effect
 from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.step import Reach, Step, carry_out
+from provision.cluster.steps.step import Reach
 from provision.errors import UsageError
+from provision.old_names.steps import carry_out, function_step
 from tests.dry_runs import CHANGING, COMMANDS, EXEMPT
 from tests.unit.cli.test_other_project import create
 
@@ -102,7 +103,7 @@ def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
 
     def plan(visit):
         return [
-            Step(
+            function_step(
                 "nest",
                 lambda: change(lambda inner: events.append(inner.store is visit.store) or []),
                 reach=Reach.WORKSPACE,
@@ -118,13 +119,14 @@ def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
 
 def test_new_questions_appear_only_on_a_terminal():
     loss = Effect("delete", "volume", "cache", loses_data=True)
-    step, lines = Step("stop", lambda: "stopped", [loss], terminal_only=True), []
+    step, lines = function_step("stop", lambda: "stopped", [loss], terminal_only=True), []
     assert carry_out([step], Consent(show=lines.append)) == "stopped"
     carry_out([step], Consent(prompt=lines.append))
     assert lines == [str(loss), "This deletes data for good: volume cache. Continue?"]
     with pytest.raises(UsageError, match="nothing was changed"):
         carry_out(
-            [Step("first", pytest.fail), Step("stop", pytest.fail, [loss])], Consent(yes=True)
+            [function_step("first", pytest.fail), function_step("stop", pytest.fail, [loss])],
+            Consent(yes=True),
         )
 
 

@@ -15,9 +15,9 @@ from provision.cluster.nodes.data import archives
 from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import SwarmOperation
-from provision.cluster.steps.step import carry_out
 from provision.data.contents import Backup
 from provision.errors import MachineError
+from provision.old_names.steps import carry_out
 from tests.simulator.lab import DB
 
 pytestmark = pytest.mark.usefixtures("repository")

@@ -12,9 +12,9 @@ from provision.access.view import Finding
 from provision.cluster.credentials import consul_tls
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import carry_out
 from provision.cluster.swarm.drain import look_at
 from provision.errors import UsageError
+from provision.old_names.steps import carry_out
 from tests.unit.safeguards.test_dry_runs import lose_the_quorum, pack, release_consul
 
 

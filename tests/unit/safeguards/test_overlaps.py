@@ -17,8 +17,9 @@ from provision.cluster.executor.execution import execute
 from provision.cluster.executor.lock import EXPIRY, nodes_locked
 from provision.cluster.model.changes import Effect
 from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.step import Reach, Step
+from provision.cluster.steps.step import Reach
 from provision.errors import Unreachable, UsageError
+from provision.old_names.steps import function_step
 from provision.transport.pool import SessionPool
 from provision.verify.checks.programs import Trouble
 from tests.simulator.swarm import refusal
@@ -74,7 +75,9 @@ def test_a_removal_waits_for_a_deployment_and_sees_its_data(lab):
 @pytest.mark.parametrize("name", [CLUSTER, STACK])
 def test_the_lock_of_a_dead_holder_expires(lab, name):
     foreign_lock(lab, name)
-    assert run(lab, lambda _: [Step("list", lambda: lab.swarm.names("configs"))]) == [CLUSTER]
+    assert run(lab, lambda _: [function_step("list", lambda: lab.swarm.names("configs"))]) == [
+        CLUSTER
+    ]
     assert lab.now > EXPIRY
 
 
@@ -98,16 +101,21 @@ def test_a_label_that_a_deployment_may_be_waiting_for_needs_no_lock(lab):
 
 def test_a_repair_runs_without_a_quorum(lab):
     with lab.at("GET /configs"):
-        assert run(lab, lambda _: [Step("repair", lambda: "repaired", repairs=True)]) == "repaired"
+        assert (
+            run(lab, lambda _: [function_step("repair", lambda: "repaired", repairs=True)])
+            == "repaired"
+        )
 
 
 def test_a_step_may_deploy_under_its_own_commands_lock(lab):
-    assert "which has the lock" not in run(lab, lambda _: [Step("a", lambda: lab.deploy(web=WEB))])
+    assert "which has the lock" not in run(
+        lab, lambda _: [function_step("a", lambda: lab.deploy(web=WEB))]
+    )
 
 
 def test_a_lost_lock_is_regained_before_the_next_effect(lab):
-    losing = Step("sleep", lab.swarm.rows["configs"].clear)
-    listing = Step("stop", lambda: lab.swarm.names("configs"), [STOP])
+    losing = function_step("sleep", lab.swarm.rows["configs"].clear)
+    listing = function_step("stop", lambda: lab.swarm.names("configs"), [STOP])
     assert run(lab, lambda _: [losing, listing]) == [CLUSTER]
 
 
@@ -119,16 +127,20 @@ def test_a_question_holds_no_lock_and_approves_only_what_it_showed(lab):
         effects.append(STOP)
 
     with pytest.raises(UsageError, match="will stop: service late"):
-        run(lab, lambda _: [Step("a", pytest.fail, [*effects], question="?")], prompt=answer)
+        run(
+            lab,
+            lambda _: [function_step("a", pytest.fail, [*effects], question="?")],
+            prompt=answer,
+        )
 
 
 def test_a_deployment_between_the_plan_and_the_lock_is_noticed(lab):
     def plan(execution):
         if lab.swarm.names("services"):
-            return [Step("delete", pytest.fail, [LOSS])]
+            return [function_step("delete", pytest.fail, [LOSS])]
         lab.create_service("late")
         lab.swarm.find("services", "late")["UpdatedAt"] = "2999-01-01T00:00:00.123456789Z"
-        return [Step("delete", pytest.fail)]
+        return [function_step("delete", pytest.fail)]
 
     with pytest.raises(UsageError, match="volume late"):
         run(lab, plan, yes=True)
@@ -136,7 +148,7 @@ def test_a_deployment_between_the_plan_and_the_lock_is_noticed(lab):
 
 @pytest.mark.parametrize("planned", [[], [replace(LOSS, loses_data=False)]])
 def test_a_step_looks_again_before_it_deletes(lab, planned):
-    step, lines = Step("delete", lambda: "deleted", planned, look_again=lambda: [LOSS]), []
+    step, lines = function_step("delete", lambda: "deleted", planned, look_again=lambda: [LOSS]), []
     with pytest.raises(UsageError, match="did not delete, because the cluster has changed"):
         run(lab, lambda _: [step], yes=True)
     assert run(lab, lambda _: [step], delete_volumes=True, show=lines.append) == "deleted"
@@ -146,15 +158,15 @@ def test_a_step_looks_again_before_it_deletes(lab, planned):
 @pytest.mark.parametrize("reach", list(Reach)[1:])
 def test_only_steps_on_the_workspace_run_for_an_imported_cluster(lab, reach):
     lab.store.imported.write_text('{"home": "elsewhere"}')
-    assert run(lab, lambda _: [Step("a", lambda: "ran", reach=Reach.WORKSPACE)]) == "ran"
+    assert run(lab, lambda _: [function_step("a", lambda: "ran", reach=Reach.WORKSPACE)]) == "ran"
     with pytest.raises(UsageError, match="was imported"):
-        run(lab, lambda _: [Step("a", pytest.fail, reach=reach)])
+        run(lab, lambda _: [function_step("a", pytest.fail, reach=reach)])
 
 
 @pytest.mark.parametrize("repairs", [False, True])
 def test_unfinished_work_comes_first_except_before_a_repair(lab, repairs):
     journal.MOVE.write(lab.store, [])
-    step = Step("a", lambda: journal.MOVE.exists(lab.store), repairs=repairs)
+    step = function_step("a", lambda: journal.MOVE.exists(lab.store), repairs=repairs)
     assert run(lab, lambda _: [step]) == repairs
 
 
@@ -196,7 +208,10 @@ def test_one_error_does_not_let_a_later_step_delete_unlocked(lab, error):
         if errors:
             raise errors.pop()
 
-    steps = [Step("sleep", lose), Step("delete", lambda: lab.swarm.names("configs"), [LOSS])]
+    steps = [
+        function_step("sleep", lose),
+        function_step("delete", lambda: lab.swarm.names("configs"), [LOSS]),
+    ]
     with lab.at("GET /configs", fail):
         assert run(lab, lambda _: steps, delete_volumes=True) == [CLUSTER]
 
@@ -208,13 +223,13 @@ def test_a_lost_quorum_or_a_repair_waits_for_no_election(unformed, off, repairs)
     for number in off:
         lab[number].power(on=False)
     lab.swarm.has_leader = False
-    step = Step("delete", lambda: lab.now, [LOSS], repairs=repairs)
+    step = function_step("delete", lambda: lab.now, [LOSS], repairs=repairs)
     assert run(lab, lambda _: [step], delete_volumes=True) < 5
 
 
 def test_no_thread_outlives_a_command(lab):
     before = set(threading.enumerate())
-    assert set(run(lab, lambda _: [Step("list", threading.enumerate)])) - before
+    assert set(run(lab, lambda _: [function_step("list", threading.enumerate)])) - before
     assert set(threading.enumerate()) <= before
 
 
@@ -228,20 +243,20 @@ def test_a_cluster_without_a_swarm_misses_no_lock(lab):
 
 def test_a_repair_takes_the_lock_once_the_swarm_has_a_leader(lab):
     lab.swarm.has_leader = False
-    election = Step("elect", lambda: setattr(lab.swarm, "has_leader", True))
-    listing = Step("stop", lambda: lab.swarm.names("configs"), [STOP], repairs=True)
+    election = function_step("elect", lambda: setattr(lab.swarm, "has_leader", True))
+    listing = function_step("stop", lambda: lab.swarm.names("configs"), [STOP], repairs=True)
     assert run(lab, lambda _: [election, listing]) == [CLUSTER]
 
 
 def test_a_plan_is_made_again_if_nobody_can_tell_what_has_changed(lab):
     plans = iter([[], [LOSS]])
     with lab.at("GET /services"), pytest.raises(UsageError, match="volume late"):
-        run(lab, lambda _: [Step("delete", pytest.fail, next(plans))], yes=True)
+        run(lab, lambda _: [function_step("delete", pytest.fail, next(plans))], yes=True)
 
 
 def test_a_question_after_unfinished_work_holds_no_lock(lab):
     journal.MOVE.write(lab.store, [])
-    listing, seen = Step("list", lambda: lab.swarm.names("configs"), question="?"), []
+    listing, seen = function_step("list", lambda: lab.swarm.names("configs"), question="?"), []
     assert run(lab, lambda _: [listing], prompt=lambda _: seen.append(listing.run())) == [CLUSTER]
     assert seen == [[]]
 
@@ -340,7 +355,7 @@ def test_work_on_the_engines_is_locked_but_needs_no_quorum(lab, has_leader):
 
 
 def test_a_nested_command_locks_through_the_outer_one(lab):
-    listing = Step("list", lambda: lab.swarm.names("configs"))
-    outer = Step("call", lambda: run(lab, lambda _: [listing]), disturbs=False)
+    listing = function_step("list", lambda: lab.swarm.names("configs"))
+    outer = function_step("call", lambda: run(lab, lambda _: [listing]), disturbs=False)
     assert run(lab, lambda _: [outer]) == [CLUSTER]
     assert listing.run() == []

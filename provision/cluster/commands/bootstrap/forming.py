@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, nullcontext, suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
 
 from provision import grouping
 from provision.access.view import ClusterView, Finding, NoAnswer
 from provision.cluster import journal
-from provision.cluster.cluster import Cluster
 from provision.cluster.consul import newcomers
 from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.images.probe import build_probe_image
+from provision.cluster.model.declaration import Declaration
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import Operation
@@ -21,7 +21,7 @@ from provision.cluster.steps.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.survey import network_check
 from provision.cluster.swarm.autolock import wait_for_managers
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
-from provision.report.command_output import CommandOutput, PhaseOutput
+from provision.report.command_output import PhaseOutput
 from provision.runner.events import Event, HostFinished, RunFinished, Subscriber
 from provision.terminal import quantity
 from provision.threads import ThreadPool
@@ -40,87 +40,86 @@ of the same name."""
 
 
 @dataclass(slots=True)
-class BootstrapContext:
-    """What the steps share.
+class Attempt:
+    """What the steps of one `bootstrap` share.
 
     Parameters:
-        cleanup: ends after the last step.
         check, skip_network_check: as for ``bootstrap``.
         is_new: whether Consul is declared, and had never been formed before this command.
+        previous: the declaration that was saved before, once a step has saved the new one.
         runs: the playbooks that ran, successfully or not.
         consul_started: set once Consul has started. The swarm waits for it, because a node runs one
             task at a time and the swarm's tasks would delay Consul.
         mtu: the measured MTU for new overlay networks; 0 if the swarm role needs none.
     """
 
-    operation: Operation
-    output: CommandOutput
-    cleanup: ExitStack
     check: bool
     is_new: bool
     skip_network_check: bool
+    previous: Declaration | None = None
     runs: list[RunFinished] = field(default_factory=list)
     consul_started: threading.Event = field(default_factory=threading.Event)
     mtu: int = 0
 
-    @property
-    def cluster(self) -> Cluster:
-        return self.operation.cluster
-
 
 def try_ports(
-    context: BootstrapContext, output: PhaseOutput, parts: Sequence[str], *, is_forming: bool
+    operation: Operation,
+    attempt: Attempt,
+    output: PhaseOutput,
+    parts: Sequence[str],
+    *,
+    is_forming: bool,
 ) -> int:
-    if context.skip_network_check:
+    if attempt.skip_network_check:
         return 0
-    view = context.operation.view
-    variables = {node.name: declared_variables(context.cluster, node.name) for node in view.nodes}
+    view = operation.view
+    variables = {node.name: declared_variables(operation.cluster, node.name) for node in view.nodes}
     return network_check.preflight(view, output, parts, variables, is_forming=is_forming)
 
 
-def form_consul(context: BootstrapContext, output: PhaseOutput) -> None:
+def form_consul(operation: Operation, attempt: Attempt, output: PhaseOutput) -> None:
     """Form the Consul cluster."""
 
     def note_election(event: Event) -> None:
         if isinstance(event, HostFinished) and "consul_started" in event.result.get(
             "ansible_facts", ()
         ):
-            context.consul_started.set()
+            attempt.consul_started.set()
 
     repairs: list[Finding] = []
 
     def repair(failed: bool = False) -> None:
-        if not failed and not context.is_new:
-            view = context.operation.view
-            repairs.extend(reconcile(view, view.servers[0], check=context.check))
+        if not failed and not attempt.is_new:
+            view = operation.view
+            repairs.extend(reconcile(view, view.servers[0], check=attempt.check))
             for line in summary(repairs):
-                output.progress("", f"note: {'to repair' if context.check else 'repaired'}: {line}")
+                output.progress("", f"note: {'to repair' if attempt.check else 'repaired'}: {line}")
 
     try:
-        _form(context, output, "consul", repair, subscribers=[note_election])
+        _form(operation, attempt, output, "consul", repair, subscribers=[note_election])
     finally:
-        context.consul_started.set()
-    if context.check:
+        attempt.consul_started.set()
+    if attempt.check:
         with suppress(MachineError):  # A dry run has not started Consul.
             repair()
     else:
-        journal.FIRST_BOOTSTRAP.clear(context.cluster.store)
-        journal.CONSUL_JOIN.clear(context.cluster.store)
-    output.result = f"{_roles(context, 'server', 'client')}, {output.changes}"
+        journal.FIRST_BOOTSTRAP.clear(operation.cluster.store)
+        journal.CONSUL_JOIN.clear(operation.cluster.store)
+    output.result = f"{_roles(operation, 'server', 'client')}, {output.changes}"
     output.result += f", {quantity(len(repairs), 'repair')}" if repairs else ""
 
 
-def join_consul(context: BootstrapContext, output: PhaseOutput) -> None:
+def join_consul(operation: Operation, attempt: Attempt, output: PhaseOutput) -> None:
     """Start Consul on nodes that have never had an agent.
 
     Problems are only warnings, because the repair of a swarm must not depend on Consul.
     """
-    agents = newcomers.read_agents(context.operation.view)
-    joining = newcomers.decide(agents, journal.CONSUL_JOIN.read(context.cluster.store).split())
+    agents = newcomers.read_agents(operation.view)
+    joining = newcomers.decide(agents, journal.CONSUL_JOIN.read(operation.cluster.store).split())
     problems = list(joining.problems)
     if joining.new:
         try:
-            _join(context, output, joining)
+            _join(operation, attempt, output, joining)
             output.result = f"{quantity(len(joining.new), 'new node')}, {output.changes}"
         except (MachineError, Unreachable, UsageError) as error:
             output.result = ""
@@ -129,54 +128,63 @@ def join_consul(context: BootstrapContext, output: PhaseOutput) -> None:
         output.progress("", f"warning: {'; '.join(problems)}; {joining.hint}")
 
 
-def _join(context: BootstrapContext, output: PhaseOutput, joining: newcomers.Joining) -> None:
-    cluster, view = context.cluster, context.operation.view
+def _join(
+    operation: Operation, attempt: Attempt, output: PhaseOutput, joining: newcomers.Joining
+) -> None:
+    cluster, view = operation.cluster, operation.view
     newcomers.require_capable_role(cluster)
-    try_ports(context, output, ["consul"], is_forming=True)
-    if not context.check:
-        ownership.record_forming(cluster, context.operation.sessions, ["consul"])
+    try_ports(operation, attempt, output, ["consul"], is_forming=True)
+    if not attempt.check:
+        ownership.record_forming(cluster, operation.sessions, ["consul"])
         # After an interruption, a node may have an agent, but no token or name server yet.
         journal.CONSUL_JOIN.write(cluster.store, "\n".join(joining.new))
     run_playbooks(
         cluster,
         ["consul"],
-        sessions=context.operation.sessions,
+        sessions=operation.sessions,
         subscribers=[output],
-        check=context.check,
+        check=attempt.check,
         variables={newcomers.VARIABLE: list(joining.new)},
         limit=[*joining.members, *joining.new],
     )
-    if context.check:
+    if attempt.check:
         return
     if servers := [server for server in view.servers if server.name in joining.members]:
         reconcile(view, servers[0], restart=False)  # A new node may have the name of a lost one.
     journal.CONSUL_JOIN.clear(cluster.store)
     if not joining.problems:
-        _wait(context, output, "consul")
+        _wait(operation, attempt, output, "consul")
 
 
-def form_swarm(context: BootstrapContext, output: PhaseOutput) -> None:
+def form_swarm(operation: Operation, attempt: Attempt, output: PhaseOutput) -> None:
     """Form the swarm, and save its unlock key if autolock is on.
 
     Consul starts first, because its election takes longer than forming the swarm.
     """
-    context.consul_started.wait()
-    _form(context, output, "swarm", lambda failed: _save_unlock_key(context, failed=failed))
-    cluster = context.cluster
-    if context.is_new and not context.check and cluster.driver.name == "docker":
+    attempt.consul_started.wait()
+    _form(
+        operation,
+        attempt,
+        output,
+        "swarm",
+        lambda failed: _save_unlock_key(operation, failed=failed),
+    )
+    cluster = operation.cluster
+    if attempt.is_new and not attempt.check and cluster.driver.name == "docker":
         # `verify` needs this image, and the nodes are idle until Consul has a leader.
-        build_probe_image(cluster, context.operation.view, context.operation.sessions)
-    output.result = f"{_roles(context, 'manager', 'worker')}, {output.changes}"
+        build_probe_image(cluster, operation.view, operation.sessions)
+    output.result = f"{_roles(operation, 'manager', 'worker')}, {output.changes}"
 
 
-def _roles(context: BootstrapContext, *roles: str) -> str:
+def _roles(operation: Operation, *roles: str) -> str:
     """Return how many nodes have each of these roles, omitting roles that no node has."""
-    node_roles = [role for node in context.cluster.nodes for role in (node.consul, node.swarm)]
+    node_roles = [role for node in operation.cluster.nodes for role in (node.consul, node.swarm)]
     return ", ".join(quantity(node_roles.count(role), role) for role in roles if role in node_roles)
 
 
 def _form(
-    context: BootstrapContext,
+    operation: Operation,
+    attempt: Attempt,
     output: PhaseOutput,
     part: str,
     afterwards: Callable[[bool], None] = lambda failed: None,
@@ -189,30 +197,30 @@ def _form(
     """
     try:
         run = run_playbooks(
-            context.cluster,
+            operation.cluster,
             [part],
-            sessions=context.operation.sessions,
+            sessions=operation.sessions,
             subscribers=[output, *subscribers],
-            check=context.check,
-            variables={network_check.MTU_VARIABLE: context.mtu} if context.mtu else None,
+            check=attempt.check,
+            variables={network_check.MTU_VARIABLE: attempt.mtu} if attempt.mtu else None,
         )
     except PlaybookFailed as error:
-        context.runs.append(error.run)
-        if not context.check:
+        attempt.runs.append(error.run)
+        if not attempt.check:
             afterwards(True)
         raise
-    context.runs.append(run)
-    if not context.check:
+    attempt.runs.append(run)
+    if not attempt.check:
         afterwards(False)
-        context.cluster.save()
-        _wait(context, output, part)
+        operation.cluster.save()
+        _wait(operation, attempt, output, part)
 
 
-def _wait(context: BootstrapContext, output: PhaseOutput, part: str) -> None:
+def _wait(operation: Operation, attempt: Attempt, output: PhaseOutput, part: str) -> None:
     """Run the checks of a part in parallel until they pass."""
-    view = context.operation.view
+    view = operation.view
     checks = PARTS[part](view)
-    if context.is_new:
+    if attempt.is_new:
         # The first servers are voters from the start, so there is no need to wait for autopilot.
         checks = [check for check in checks if check is not consul.autopilot]
     with ThreadPool(len(checks), thread_name_prefix="check") as pool:
@@ -232,11 +240,11 @@ def _wait(context: BootstrapContext, output: PhaseOutput, part: str) -> None:
             view.given_up.set()  # ends the other checks
 
 
-def _save_unlock_key(context: BootstrapContext, *, failed: bool) -> None:
+def _save_unlock_key(operation: Operation, *, failed: bool) -> None:
     """Save the unlock key of a swarm. Autolock may be on even if the playbook failed."""
-    autolock = context.cluster.declaration.autolock
+    autolock = operation.cluster.declaration.autolock
     if autolock is not None:
         with suppress(NoAnswer, ProvisionError) if failed else nullcontext():
             wait_for_managers(
-                Operation(context.cluster, context.operation.sessions, lambda line: None), autolock
+                Operation(operation.cluster, operation.sessions, lambda line: None), autolock
             )

@@ -1,21 +1,24 @@
-"""Decide the steps of `bootstrap`. This reaches no node."""
+"""What `bootstrap` does, in order. This reaches no node."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from provision.access.snapshot import NodeState
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap import steps
+from provision.cluster.commands.bootstrap.forming import Attempt
 from provision.cluster.model.declaration import Declaration
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.effects import of_removal
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import of_restart
 
 
 @dataclass(frozen=True, slots=True)
-class Observed:
+class Snapshot:
     """The state of a cluster whose nodes all answer.
 
     Parameters:
@@ -35,44 +38,117 @@ class Observed:
     draining: Sequence[str] = ()
     survey: Survey = field(default_factory=Survey)
 
+    def swarm_state(self, name: str) -> str | None:
+        """Return a node's ``LocalNodeState``, such as ``inactive``, ``active`` or ``error``."""
+        state = self.states.get(name)
+        return state.docker.swarm.get("LocalNodeState") if state else None
 
-def plan_bootstrap(
-    observed: Observed, declaration: Declaration, parts: Sequence[str], *, in_turn: bool
-) -> list[steps.BootstrapStep]:
-    """Return the steps that form and repair some parts.
+
+def plan(
+    snapshot: Snapshot,
+    declaration: Declaration,
+    requested: Sequence[str],
+    attempt: Attempt,
+    *,
+    in_turn: bool,
+) -> list[Step[Operation]]:
+    """Return the steps that form and repair the requested parts, "consul" and "swarm".
 
     Parameters:
         in_turn: do not form the parts at the same time, although both wait for elections.
     """
-    states, survey, has_swarm = observed.states, observed.survey, "swarm" in parts
-    swarm = {name: state.docker.swarm.get("LocalNodeState") for name, state in states.items()}
+    is_first = _is_first(snapshot, declaration)
+    parts = _parts(snapshot, declaration, requested, is_first=is_first)
+    failed = [part for part in parts if not _runs_well(snapshot, part)]
+    planned = [
+        steps.Declare(attempt, declaration, is_first),
+        *_repair_programs(snapshot, failed, attempt),
+        steps.CheckNetwork(attempt, parts),
+        _prepare_nodes(snapshot, parts, failed, attempt),
+        *_form(snapshot, declaration, parts, attempt, in_turn=in_turn),
+        *_complete_swarm(snapshot, declaration, parts, attempt),
+        steps.SaveSettings(attempt),
+    ]
+    return with_approval(planned, terminal_only=True)
+
+
+def _form(
+    snapshot: Snapshot,
+    declaration: Declaration,
+    parts: Sequence[str],
+    attempt: Attempt,
+    *,
+    in_turn: bool,
+) -> Iterator[Step[Operation]]:
+    """Run playbooks/consul.yml and playbooks/swarm.yml: the phases "Consul" and "Swarm".
+
+    The join tokens are exchanged in playbooks/roles/swarm/tasks/join.yml: it reads them from a
+    manager, and gives them to the nodes that join.
+    """
+    evictions = of_removal(snapshot.survey, snapshot.draining, kept=snapshot.draining)
+    # With new values or autolock, the saved state changes after each playbook.
+    is_serial = in_turn or declaration.autolock is not None
+    groups = [[part] for part in parts] if is_serial else [list(parts)]
+    for group in groups:
+        yield steps.Form(attempt, group, expected=evictions if "swarm" in group else ())
+
+
+def _repair_programs(
+    snapshot: Snapshot, failed: Sequence[str], attempt: Attempt
+) -> Iterator[Step[Operation]]:
+    if failed:
+        broken = [name for name in snapshot.restarting if snapshot.swarm_state(name) == "error"]
+        yield steps.RepairPrograms(attempt, failed, expected=of_restart(snapshot.survey, broken))
+
+
+def _prepare_nodes(
+    snapshot: Snapshot, parts: Sequence[str], failed: Sequence[str], attempt: Attempt
+) -> Step[Operation]:
+    finishes_restarts = "swarm" in failed or snapshot.has_unfinished_restart
+    changes_services = "swarm" in parts and (finishes_restarts or bool(snapshot.entries))
+    # Without a quorum, nobody deploys, and waiting for the lock would only delay the repair.
+    locks = snapshot.has_quorum and changes_services
+    return steps.PrepareNodes(attempt, parts, finishes_restarts, locks=locks)
+
+
+def _complete_swarm(
+    snapshot: Snapshot, declaration: Declaration, parts: Sequence[str], attempt: Attempt
+) -> Iterator[Step[Operation]]:
+    """Give the nodes that have joined the swarm their images, their Consul and their services."""
+    if "swarm" not in parts:
+        return
+    yield steps.CopyImages(attempt)
+    if declaration.has_consul and "consul" not in parts:
+        yield steps.JoinConsul(attempt)
+    cut_off = [name for name in snapshot.restarting if snapshot.swarm_state(name) != "error"]
+    yield steps.ResumeServices(attempt, expected=of_restart(snapshot.survey, cut_off))
+
+
+def _is_first(snapshot: Snapshot, declaration: Declaration) -> bool:
+    """Return whether neither Consul nor the swarm has ever been formed."""
+    states = [snapshot.swarm_state(manager.name) for manager in declaration.managers]
+    return snapshot.is_new and all(state == "inactive" for state in states)
+
+
+def _parts(
+    snapshot: Snapshot, declaration: Declaration, requested: Sequence[str], *, is_first: bool
+) -> list[str]:
+    """Return the parts to form. The first bootstrap forms Consul even if it is not requested."""
     # After an interruption, the nodes look like those of a cluster that needs a repair. The journal
     # therefore records the first attempt until Consul works.
-    is_first = observed.is_new and all(swarm[n.name] == "inactive" for n in declaration.managers)
-    needs_consul = "consul" in parts or is_first or journal.FIRST_BOOTSTRAP in observed.entries
-    parts = ["consul"] * (declaration.has_consul and needs_consul) + ["swarm"] * has_swarm
-    is_docker_well = {*swarm.values()} <= {"active", "inactive"} and not any(
-        state.docker.swarm.get("Error") for state in states.values()
-    )
-    is_consul_well = observed.is_new or all(state.consul.info for state in states.values())
-    failed = [part for part in parts if not (is_docker_well if part == "swarm" else is_consul_well)]
-    resumes = "swarm" in failed or observed.has_unfinished_restart
-    # Without a quorum, nobody deploys, and waiting for the lock would only delay the repair.
-    locks = observed.has_quorum and has_swarm and (resumes or bool(observed.entries))
-    broken = [name for name in observed.restarting if swarm.get(name) == "error"]
-    cut_off = [name for name in observed.restarting if name not in broken]
-    evictions = of_removal(survey, observed.draining, kept=observed.draining)
+    needs_consul = "consul" in requested or is_first or journal.FIRST_BOOTSTRAP in snapshot.entries
+    parts = []
+    if declaration.has_consul and needs_consul:
+        parts.append("consul")
+    if "swarm" in requested:
+        parts.append("swarm")
+    return parts
 
-    plan: list[steps.BootstrapStep] = [steps.Declare(declaration, is_first)]
-    if failed:
-        plan += [steps.RepairPrograms(failed, expected=of_restart(survey, broken))]
-    plan += [steps.CheckNetwork(parts), steps.PrepareNodes(parts, resumes, locks=locks)]
-    # With new values or autolock, the saved state changes after each playbook.
-    in_turn = in_turn or declaration.autolock is not None
-    for group in [[part] for part in parts] if in_turn else [parts]:
-        plan += [steps.Form(group, expected=evictions if "swarm" in group else ())]
-    if has_swarm:
-        plan += [steps.CopyImages()]
-        plan += [steps.JoinConsul()] if declaration.has_consul and "consul" not in parts else []
-        plan += [steps.ResumeServices(expected=of_restart(survey, cut_off))]
-    return [*plan, steps.SaveSettings()]
+
+def _runs_well(snapshot: Snapshot, part: str) -> bool:
+    """Return whether a part's program works on all nodes, or has never been started."""
+    states = snapshot.states
+    if part == "consul":
+        return snapshot.is_new or all(state.consul.info for state in states.values())
+    has_error = any(state.docker.swarm.get("Error") for state in states.values())
+    return not has_error and all(snapshot.swarm_state(n) in ("active", "inactive") for n in states)

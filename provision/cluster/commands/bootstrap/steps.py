@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import dataclasses
+from abc import abstractmethod
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar
 
 from provision.cluster import journal
+from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap import forming
-from provision.cluster.commands.bootstrap.forming import BootstrapContext
+from provision.cluster.commands.bootstrap.forming import Attempt
 from provision.cluster.commands.repair import refuse, start_failed
 from provision.cluster.credentials import consul_tls
 from provision.cluster.images.push import copy_to_new_nodes
@@ -20,33 +21,41 @@ from provision.cluster.nodes import port_restriction
 from provision.cluster.nodes.data import replacement
 from provision.cluster.placement import rejoin
 from provision.cluster.steps import ownership
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import CheckableStep
 from provision.cluster.swarm import overlay_repair, recovery_steps, restart
 from provision.runner.events import RunFinished
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BootstrapStep(Action[BootstrapContext]):
-    """A repair. A dry run shows its effects, and runs it only if it has a check mode.
+@dataclass(frozen=True, slots=True)
+class BootstrapStep(CheckableStep[Operation]):
+    """A repair. A dry run shows its effects, and applies it only if it has a check mode.
 
     Parameters:
         locks: whether it conflicts with deployments even without effects.
     """
 
-    locks: bool = False
+    attempt: Attempt = field(repr=False)
+    locks: bool = field(default=False, kw_only=True)
 
     repairs = True
     has_check_mode: ClassVar[bool] = False
 
-    def on(self, context: BootstrapContext) -> Step:
-        step = self.bound(context, terminal_only=True)
-        dry_run = step.run if self.has_check_mode else lambda: None
-        return dataclasses.replace(step, disturbs=self.locks, dry_run=dry_run)
+    @property
+    def disturbs(self) -> bool:
+        return self.locks
+
+    def run(self, operation: Operation, /, *, check: bool = False) -> None:
+        if self.has_check_mode or not check:
+            self.apply(operation)
+
+    @abstractmethod
+    def apply(self, operation: Operation) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
 class Declare(BootstrapStep):
-    """Declare new values, and restore the old ones in the end if no node has applied them."""
+    """Declare new values. ``undo_declaration`` restores the old ones if no node applies them."""
 
     declaration: Declaration
     is_first: bool
@@ -56,22 +65,11 @@ class Declare(BootstrapStep):
     def describe(self) -> str:
         return "write the inventory"
 
-    def run(self, context: BootstrapContext, /) -> None:
-        cluster, previous = context.cluster, context.cluster.declaration
-
-        def declare(declaration: Declaration) -> None:
-            cluster.declaration = declaration
-            cluster.save()
-            consul_tls.ensure(cluster)
-
-        @context.cleanup.callback
-        def roll_back() -> None:
-            is_kept = not context.check and _may_be_applied(context.runs)
-            if cluster.declaration != previous and not is_kept:
-                declare(previous)
-
-        declare(self.declaration)
-        if self.is_first and not context.check:
+    def apply(self, operation: Operation) -> None:
+        cluster = operation.cluster
+        self.attempt.previous = cluster.declaration
+        _declare(cluster, self.declaration)
+        if self.is_first and not self.attempt.check:
             journal.FIRST_BOOTSTRAP.write(cluster.store)
 
 
@@ -84,13 +82,13 @@ class RepairPrograms(BootstrapStep):
     def describe(self) -> str:
         return "start the programs that have failed"
 
-    def run(self, context: BootstrapContext, /) -> None:
-        troubles = start_failed(context.operation, "docker") if "swarm" in self.parts else []
+    def apply(self, operation: Operation) -> None:
+        troubles = start_failed(operation, "docker") if "swarm" in self.parts else []
         troubles = [t for t in troubles if t.has_lost_state or not t.answers]
-        others = start_failed(context.operation, "consul") if "consul" in self.parts else []
+        others = start_failed(operation, "consul") if "consul" in self.parts else []
         # The playbook starts stopped servers, whose quorum then lets the next run repair this one.
         troubles += others if all(trouble.has_lost_state for trouble in others) else []
-        refuse(context.operation, troubles)
+        refuse(operation, troubles)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,15 +100,15 @@ class CheckNetwork(BootstrapStep):
     def describe(self) -> str:
         return "update the port rules, try the ports between the nodes, and measure the MTU"
 
-    def run(self, context: BootstrapContext, /) -> None:
-        if not context.check:
-            port_restriction.apply(
-                context.cluster, context.operation.sessions, context.output.progress
-            )
-        is_first = context.is_new or journal.FIRST_BOOTSTRAP.exists(context.cluster.store)
-        with context.output.phase("Network") as output:
+    def apply(self, operation: Operation) -> None:
+        if not self.attempt.check:
+            port_restriction.apply(operation.cluster, operation.sessions, operation.output.progress)
+        is_first = self.attempt.is_new or journal.FIRST_BOOTSTRAP.exists(operation.cluster.store)
+        with operation.output.phase("Network") as output:
             is_forming = is_first and "consul" in self.parts
-            context.mtu = forming.try_ports(context, output, self.parts, is_forming=is_forming)
+            self.attempt.mtu = forming.try_ports(
+                operation, self.attempt, output, self.parts, is_forming=is_forming
+            )
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,8 +119,7 @@ class PrepareNodes(BootstrapStep):
     def describe(self) -> str:
         return "give the nodes what they need before they join"
 
-    def run(self, context: BootstrapContext, /) -> None:
-        operation = context.operation
+    def apply(self, operation: Operation) -> None:
         ownership.record_forming(operation.cluster, operation.sessions, self.parts)
         replacement.put_back(operation)
         if self.finishes_restarts:  # The playbook would activate the nodes that they have paused.
@@ -145,24 +142,27 @@ class Form(BootstrapStep):
     def describe(self) -> str:
         return f"form {' and '.join(self.parts)}"
 
-    def run(self, context: BootstrapContext, /) -> None:
+    def apply(self, operation: Operation) -> None:
         phases = {
-            p: context.output.phase(p.title(), list_changes=context.check) for p in self.parts
+            p: operation.output.phase(p.title(), list_changes=self.attempt.check)
+            for p in self.parts
         }
 
         def form(part: str) -> None:
             with phases[part] as output:
-                (forming.form_consul if part == "consul" else forming.form_swarm)(context, output)
+                (forming.form_consul if part == "consul" else forming.form_swarm)(
+                    operation, self.attempt, output
+                )
 
         if "consul" not in self.parts:
-            context.consul_started.set()
+            self.attempt.consul_started.set()
         with ThreadPoolExecutor() as pool:
             others = pool.map(form, self.parts[1:])
             try:
                 form(self.parts[0])
                 list(others)
             except KeyboardInterrupt:
-                context.operation.sessions.close()  # ends the other part
+                operation.sessions.close()  # ends the other part
                 raise
 
 
@@ -171,9 +171,9 @@ class CopyImages(BootstrapStep):
     def describe(self) -> str:
         return "copy pushed images to new nodes, so that services can run there"
 
-    def run(self, context: BootstrapContext, /) -> None:
-        with context.output.phase("Images") as output:
-            images = copy_to_new_nodes(context.cluster, output.progress)
+    def apply(self, operation: Operation) -> None:
+        with operation.output.phase("Images") as output:
+            images = copy_to_new_nodes(operation.cluster, output.progress)
             output.result = f"{', '.join(images)} copied to new nodes" if images else ""
 
 
@@ -184,9 +184,9 @@ class JoinConsul(BootstrapStep):
     def describe(self) -> str:
         return "start Consul on new nodes"
 
-    def run(self, context: BootstrapContext, /) -> None:
-        with context.output.phase("Consul", list_changes=context.check) as output:
-            forming.join_consul(context, output)
+    def apply(self, operation: Operation) -> None:
+        with operation.output.phase("Consul", list_changes=self.attempt.check) as output:
+            forming.join_consul(operation, self.attempt, output)
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,12 +194,12 @@ class ResumeServices(BootstrapStep):
     def describe(self) -> str:
         return "repair overlay networks, and let services run where their data is"
 
-    def run(self, context: BootstrapContext, /) -> None:
-        overlay_repair.repair_networks(context.operation)
-        rejoin.restore_labels(context.operation)
-        overlay_repair.start_stopped_services(context.operation)
-        recovery_steps.forget(context.operation)
-        replacement.conclude(context.operation)
+    def apply(self, operation: Operation) -> None:
+        overlay_repair.repair_networks(operation)
+        rejoin.restore_labels(operation)
+        overlay_repair.start_stopped_services(operation)
+        recovery_steps.forget(operation)
+        replacement.conclude(operation)
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,8 +207,21 @@ class SaveSettings(BootstrapStep):
     def describe(self) -> str:
         return "save the settings"
 
-    def run(self, context: BootstrapContext, /) -> None:
-        context.cluster.project.store_variables(context.cluster.store)
+    def apply(self, operation: Operation) -> None:
+        operation.cluster.project.store_variables(operation.cluster.store)
+
+
+def undo_declaration(cluster: Cluster, attempt: Attempt) -> None:
+    """At the end of the command, save the earlier declaration if no node has the new one."""
+    is_kept = not attempt.check and _may_be_applied(attempt.runs)
+    if attempt.previous is not None and cluster.declaration != attempt.previous and not is_kept:
+        _declare(cluster, attempt.previous)
+
+
+def _declare(cluster: Cluster, declaration: Declaration) -> None:
+    cluster.declaration = declaration
+    cluster.save()
+    consul_tls.ensure(cluster)
 
 
 def _may_be_applied(runs: Sequence[RunFinished]) -> bool:

@@ -27,7 +27,7 @@ from provision.cluster.steps.operation import (
     Operation,
     convert_no_answer,
 )
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.interruption import of_engine, of_tasks
 from provision.cluster.survey.model import Survey
 from provision.errors import UsageError
@@ -79,7 +79,7 @@ def run_drills(
     observer = observer or Observer()
     reports: list[Report] = []
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Operation]]:
         cluster = execution.cluster
         cluster.require_machines()
         if all(drill.needs_consul for drill in drills):
@@ -95,7 +95,7 @@ def run_drills(
             drill.choose(now)
         if not leftovers(run.view):  # Otherwise, the first drill repairs them before it checks.
             run.require(operation.checks(), PRECHECK_TIMEOUT)
-        return execution.bind(RunDrill(d, target, now, survey, observer, reports) for d in possible)
+        return [RunDrill(drill, target, now, survey, observer, reports) for drill in possible]
 
     with _signals_as_interrupt():
         # The cluster's variables are the consent. The output is the observer's, and may be JSON.
@@ -104,7 +104,7 @@ def run_drills(
 
 
 @dataclass(frozen=True, slots=True)
-class RunDrill(Action[Operation]):
+class RunDrill(Step[Operation]):
     """Run a drill and add its report, unless an earlier one has failed.
 
     The fault and its repair are one step, so that nothing comes between them.

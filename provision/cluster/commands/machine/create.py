@@ -15,8 +15,8 @@ from provision.cluster.commands.up.observe import refuse_lost_keys
 from provision.cluster.commands.up.steps import (
     CreateMachines,
     Install,
+    Machines,
     PrepareImage,
-    Setup,
     SetupStep,
 )
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
@@ -28,6 +28,7 @@ from provision.cluster.project.project_links import linked
 from provision.cluster.servers import require_free
 from provision.cluster.steps import ownership
 from provision.cluster.steps.common import RunPlaybook
+from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.survey import versions
 from provision.cluster.survey.look import look
@@ -90,7 +91,7 @@ def create(
             hint="use up to 63 lower-case letters, digits and hyphens, as in a host name",
         )
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Operation]]:
         execution.cleanup.enter_context(linked(execution.store))
         cluster, names = _cluster_with(execution.store, machine, execution.progress), [machine.name]
         node, sessions = cluster.declaration.node(machine.name), execution.sessions
@@ -102,15 +103,15 @@ def create(
         restarts = new or (node.name in cluster.endpoints and (machine.engine or machine.tls_sans))
         asked = cluster.endpoints | new if restarts else {}
         survey = look(cluster, sessions, parts=["engine"], endpoints=asked, new=new)
-        setup = Setup(cluster, sessions, [node.spec()], progress, subscribers)
-        rename = RunPlaybook("hostname", limit=names).bound(setup.operation)
-        install = Install("docker", names, expected=effects_of(survey, node.name))
+        operation = execution.operation_on(cluster, Operation)
+        execution.context = operation.reporting_to(progress, subscribers)
+        machines, rename = Machines([node.spec()]), RunPlaybook("hostname", limit=names)
         return [
-            PrepareImage(True, machine.engine, asks_versions=True).bound(setup),
-            CreateMachines(names).bound(setup),
-            _Claim(machine).bound(setup),
+            PrepareImage(machines, True, machine.engine, asks_versions=True),
+            CreateMachines(machines, names),
+            _Claim(machine),
             *([rename] if node.is_server and machine.rename else []),
-            install.bound(setup, terminal_only=True),
+            Install("docker", names, expected=effects_of(survey, node.name), terminal_only=True),
         ]
 
     execute(workspace, cluster_name, plan, progress=progress)
@@ -124,9 +125,9 @@ class _Claim(SetupStep):
     def describe(self) -> str:
         return f"mark {self.machine.name} as this cluster's, and save its settings"
 
-    def run(self, setup: Setup, /) -> None:
-        store, machine = setup.cluster.store, self.machine
-        ownership.require_owner(setup.cluster, setup.sessions)
+    def run(self, operation: Operation, /) -> None:
+        store, machine = operation.cluster.store, self.machine
+        ownership.require_owner(operation.cluster, operation.sessions)
         if machine.engine:
             store.write_file(host_vars(store, machine.name), dump_data(dict(machine.engine)))
 

@@ -20,7 +20,7 @@ from provision.cluster.nodes.snapshot import Snapshot
 from provision.cluster.nodes.steps import Unpin
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Step
+from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.restart import require_manager
 from provision.cluster.swarm.restart import is_allowed
 from provision.cluster.swarm.restart_steps import ConfigureEngines, effects_of
@@ -32,13 +32,13 @@ from provision.runner.events import Subscriber
 
 def _change(
     machines: Sequence[ClusterMachine],
-    plan: Callable[[Execution, list[str]], list[Step]],
+    plan: Callable[[Execution, list[str]], list[Step[Operation]]],
     **rules: Any,
 ) -> None:
     """Take machines of one or several clusters through the gate."""
     names = {group[0].cluster.name: [m.name for m in group] for group in by_cluster(machines)}
 
-    def plan_cluster(execution: Execution) -> list[Step]:
+    def plan_cluster(execution: Execution) -> list[Step[Operation]]:
         for name in names[execution.store.name]:
             if name not in execution.cluster.endpoints:
                 raise UsageError(
@@ -66,9 +66,9 @@ def start(
         MachineError: some machines did not start. The others are running.
     """
 
-    def plan(execution: Execution, names: list[str]) -> list[Step]:
+    def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
         stopping = _stopping(execution, names, kill=False) if stop_first else []
-        return stopping + execution.bind([Start(names), Unpin()])
+        return [*stopping, Start(names), Unpin()]
 
     _change(machines, plan, progress=progress, subscribers=subscribers)
 
@@ -78,9 +78,9 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Pr
     _change(machines, partial(_stopping, kill=kill), progress=progress)
 
 
-def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Step]:
+def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Step[Operation]]:
     snapshot = Snapshot(execution.cluster.declaration, execution.survey)
-    return execution.bind(plan_stop(snapshot, names, kill=kill), terminal_only=True)
+    return with_approval(plan_stop(snapshot, names, kill=kill), terminal_only=True)
 
 
 def remove(machine: ClusterMachine, *, force: bool = False, progress: Progress) -> None:
@@ -107,13 +107,13 @@ def remove_all(
     is_destroyed = any(machine.driver != "static" for machine in machines)
     question = f"Remove {everyone}{' and all data on them' if is_destroyed else ''}?"
 
-    def plan(execution: Execution, names: list[str]) -> list[Step]:
+    def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
         cluster = execution.cluster
         refuse_succession(cluster.store, cluster.declaration, names)
         survey = contents(cluster, execution.sessions, names, force=force)
         saved = saved_volumes.of_removal(cluster.store, names)
         snapshot = Snapshot(cluster.declaration, survey, saved=saved)
-        return execution.bind(plan_machine_removal(snapshot, names, force=force), question)
+        return with_approval(plan_machine_removal(snapshot, names, force=force), question)
 
     _change(machines, plan, consent=consent, progress=progress)
     for machine in machines:
@@ -139,7 +139,7 @@ def regenerate(
         MachineError: a certificate could not be installed.
     """
 
-    def plan(execution: Execution, names: list[str]) -> list[Step]:
+    def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
         cluster = execution.cluster
         if not client:
             docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(cluster.store))
@@ -151,7 +151,7 @@ def regenerate(
             for name in sorted(execution.survey.nodes.keys() & names):
                 require_manager(execution.survey, name)
         question = f"Replace certificates and restart Docker on {', '.join(names)}?"
-        return execution.bind([issue], question)
+        return with_approval([issue], question)
 
     consent = consent or Consent(yes=True, delete_volumes=True)
     _change(machines, plan, consent=consent, progress=progress, subscribers=subscribers)
@@ -165,9 +165,9 @@ def upgrade(
 ) -> None:
     """Upgrade Docker to the newest version in its package source. Raises MachineError."""
 
-    def plan(execution: Execution, names: list[str]) -> list[Step]:
+    def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
         steps = machine_steps(execution.operation(Operation), execution.survey, names)
-        return [replace(step, repairs=True) for step in execution.bind(steps, terminal_only=True)]
+        return [replace(step, as_repair=True) for step in with_approval(steps, terminal_only=True)]
 
     _change(machines, plan, progress=progress, subscribers=subscribers)
 
@@ -180,10 +180,10 @@ def provision(
 ) -> None:
     """Install and configure Docker as declared. Raises MachineError."""
 
-    def plan(execution: Execution, names: list[str]) -> list[Step]:
+    def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
         docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(execution.store))
         configure = ConfigureEngines("docker", names, expected=_restarts(execution, names))
-        return execution.bind([IssueCertificates(), configure], terminal_only=True)
+        return with_approval([IssueCertificates(), configure], terminal_only=True)
 
     _change(machines, plan, progress=progress, subscribers=subscribers)
 

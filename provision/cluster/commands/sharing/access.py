@@ -24,7 +24,7 @@ from provision.cluster.steps.operation import (
     ConsulOperation,
     Operation,
 )
-from provision.cluster.steps.step import Action, Step
+from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.look import look
 from provision.cluster.swarm import credentials, expected_restarts
 from provision.cluster.swarm.after_restart import interrupted
@@ -75,13 +75,13 @@ def grant(
         UsageError: the cluster is incomplete or imported, or the name or a key is not valid.
     """
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Operation]]:
         execution.operation(Operation, complete=True)
         grants = Grants(execution.store)
         is_trusted = grants.require_valid(person, ssh_keys) or grants.has_spare
         update = _update(execution, restarts=not is_trusted)
         actions = [_Grant(person, ssh_keys), update, _CheckGrant(person)]
-        return execution.bind(actions, terminal_only=True)
+        return with_approval(actions, terminal_only=True)
 
     result: AccessChange = execute(
         workspace, name, plan, progress=progress, subscribers=subscribers
@@ -114,14 +114,14 @@ def revoke(
             same command again.
     """
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Operation]]:
         execution.operation(Operation)
         old = Grants(execution.store).find(person)
         update = _update(execution, restarts=True)
         if rotate and not update.silent:  # Otherwise, this run ends before the rotation.
             _warn_unless_rotatable(execution, person)
         actions = [_Revoke(old), update, _EndRevocation(old, rotate)]
-        return execution.bind(actions, terminal_only=True)
+        return with_approval(actions, terminal_only=True)
 
     result: AccessChange = execute(
         workspace, name, plan, progress=progress, subscribers=subscribers
@@ -153,7 +153,7 @@ def _update(execution: Execution, *, restarts: bool) -> _UpdateNodes:
 
 
 @dataclass(frozen=True, slots=True)
-class _Grant(Action[Operation]):
+class _Grant(Step[Operation]):
     person: str
     ssh_keys: Sequence[str]
 
@@ -167,7 +167,7 @@ class _Grant(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class _Revoke(Action[Operation]):
+class _Revoke(Step[Operation]):
     grant: Grant
 
     def describe(self) -> str:
@@ -180,7 +180,7 @@ class _Revoke(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class _UpdateNodes(Action[Operation]):
+class _UpdateNodes(Step[Operation]):
     """A failure on one node is reported but not raised, because the final check detects it."""
 
     silent: Sequence[str]
@@ -210,7 +210,7 @@ class _UpdateNodes(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class _CheckGrant(Action[Operation]):
+class _CheckGrant(Step[Operation]):
     person: str
 
     disturbs = False
@@ -224,7 +224,7 @@ class _CheckGrant(Action[Operation]):
 
 
 @dataclass(frozen=True, slots=True)
-class _EndRevocation(Action[Operation]):
+class _EndRevocation(Step[Operation]):
     """New secrets of Consul are useless while the person can still read them on a node."""
 
     grant: Grant

@@ -24,8 +24,9 @@ from provision.cluster.credentials.grants import Grants
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode, with_each_node
 from provision.cluster.project.project_links import linked
+from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.ownership import announce_home
-from provision.cluster.steps.step import Action, Reach, Step
+from provision.cluster.steps.step import Reach, Step
 from provision.errors import UsageError
 from provision.located import dump_data
 from provision.machines.driver import Endpoint
@@ -88,12 +89,12 @@ def import_cluster(
     if ssh_key is not None and not ssh_key.is_file():
         raise UsageError(f"the private key {ssh_key} does not exist")
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[None]]:
         execution.cleanup.enter_context(linked(execution.store))
         _refuse_overwrite(execution.store, bundle, take_over=take_over)
         if take_over:
             _require_keys(execution.store, bundle)
-        return [_Import(bundle, ssh_key, take_over).bound(execution.store)]
+        return [_Import(execution.store, bundle, ssh_key, take_over)]
 
     imported: Imported = execute(workspace, name, plan)
     return imported
@@ -113,11 +114,12 @@ def _require_keys(store: ClusterStore, bundle: Bundle) -> None:
 
 def announce(cluster: Cluster) -> list[str]:
     """Finish a takeover, and return the nodes that did not answer. This needs the saved cluster."""
-    return list(execute(cluster.store.root, cluster.name, lambda e: [_Announce().bound(e.cluster)]))
+    return list(execute(cluster.store.root, cluster.name, lambda _: [_Announce()]))
 
 
 @dataclass(frozen=True, slots=True)
-class _Import(Action[ClusterStore]):
+class _Import(Step[None]):
+    store: ClusterStore
     bundle: Bundle = dataclasses.field(repr=False)
     ssh_key: Path | None
     take_over: bool
@@ -127,20 +129,20 @@ class _Import(Action[ClusterStore]):
     def describe(self) -> str:
         return f"{'take over' if self.take_over else 'import'} cluster {self.bundle.state.cluster}"
 
-    def run(self, store: ClusterStore, /) -> Imported:
+    def run(self, _: None, /) -> Imported:
         save = _take_over if self.take_over else _import_as_guest
-        return save(store, self.bundle, self.ssh_key)
+        return save(self.store, self.bundle, self.ssh_key)
 
 
-class _Announce(Action[Cluster]):
+class _Announce(Step[Operation]):
     reach = Reach.OWNERSHIP
     disturbs = False
 
     def describe(self) -> str:
         return "tell the nodes their new home"
 
-    def run(self, cluster: Cluster, /) -> list[str]:
-        return announce_home(cluster)
+    def run(self, operation: Operation, /) -> list[str]:
+        return announce_home(operation.cluster)
 
 
 def _import_as_guest(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imported:

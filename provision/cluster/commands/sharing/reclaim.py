@@ -9,7 +9,6 @@ import dataclasses
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -38,7 +37,7 @@ from provision.cluster.servers import find_new
 from provision.cluster.steps import ownership
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
-from provision.cluster.steps.step import Action, Reach, Step
+from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey import addresses, host_names, owner
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
@@ -85,7 +84,7 @@ def reclaim(
     """
     project = project or ProjectFile()
 
-    def plan(execution: Execution) -> list[Step]:
+    def plan(execution: Execution) -> list[Step[Operation]]:
         execution.cleanup.enter_context(linked(execution.store))
         cluster, identity = _find(execution.store, servers, driver_options or {}, project)
         cluster.use_settings(project, variables)
@@ -100,12 +99,13 @@ def reclaim(
             "Settings that are not in provision.yaml return to their defaults. Manage cluster "
             f"'{name}' from this workspace?"
         )
-        operation = SwarmOperation(cluster, execution.sessions, partial(progress, ""), subscribers)
-        context = _Context(operation, progress)
+        operation = execution.operation_on(cluster, SwarmOperation)
+        execution.context = operation.reporting_to(progress, subscribers)
+        findings = _Findings()
         return [
-            _TakeOwnership(", ".join(names), identity).bound(context, question),
-            _RegainConsul().bound(context),
-            _RegainDocker(expected=restarts).bound(context, terminal_only=True),
+            _TakeOwnership(", ".join(names), identity, findings, question=question),
+            _RegainConsul(findings),
+            _RegainDocker(findings, expected=restarts, terminal_only=True),
         ]
 
     reclaimed: Cluster = execute(workspace, name, plan, consent=consent, progress=progress)
@@ -113,19 +113,18 @@ def reclaim(
 
 
 @dataclass(slots=True)
-class _Context:
-    """The first step reads the nodes, because created machines need a new key for that."""
+class _Findings:
+    """What the first step reads from the nodes. Created machines need a new key for that."""
 
-    operation: Operation
-    progress: Progress
     survey: Survey = field(default_factory=Survey)
     agents: Mapping[str, Agent] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
-class _TakeOwnership(Action[_Context]):
+class _TakeOwnership(Step[Operation]):
     names: str
     identity: str
+    findings: _Findings
 
     reach = Reach.OWNERSHIP
 
@@ -146,9 +145,9 @@ class _TakeOwnership(Action[_Context]):
             Effect(Verb.STOP, Kind.PART, "the access of other workspaces, exports and grants"),
         ]
 
-    def run(self, context: _Context, /) -> None:
-        cluster, sessions = context.operation.cluster, context.operation.sessions
-        identity, progress = self.identity, context.progress
+    def run(self, operation: Operation, /) -> None:
+        cluster, sessions = operation.cluster, operation.sessions
+        identity, progress = self.identity, operation.machine_progress
         store = cluster.store
         has_state = store.state_file.exists()
         if identity:  # The driver accepts only containers with this ID.
@@ -184,33 +183,38 @@ class _TakeOwnership(Action[_Context]):
         marks = {node: ownership.new_mark(cluster, node, m.parts) for node, m in marks.items()}
         if failures := ownership.write_marks(cluster, sessions, survey, marks):
             raise MachineError("; ".join(map(str, failures)), hint="run the same command again")
-        context.survey, context.agents = survey, agents
+        self.findings.survey = survey
+        self.findings.agents = agents
 
 
-class _RegainConsul(Action[_Context]):
+@dataclass(frozen=True, slots=True)
+class _RegainConsul(Step[Operation]):
+    findings: _Findings
+
     def describe(self) -> str:
         return "give Consul new tokens and certificates, if it is formed"
 
-    def run(self, context: _Context, /) -> None:
-        swarm = context.operation
-        if context.agents:
+    def run(self, swarm: Operation, /) -> None:
+        if self.findings.agents:
             consul = ConsulOperation(
                 swarm.cluster, swarm.sessions, swarm.progress, swarm.subscribers
             )
-            consul_secrets.regain(consul, context.agents)
+            consul_secrets.regain(consul, self.findings.agents)
         consul_tls.ensure(swarm.cluster)
 
 
 @dataclass(frozen=True, slots=True)
-class _RegainDocker(Action[_Context]):
+class _RegainDocker(Step[Operation]):
+    findings: _Findings
+
     plays = True
     restarts_docker = True
 
     def describe(self) -> str:
         return "save the swarm's unlock key, and give the Engines new certificates"
 
-    def run(self, context: _Context, /) -> Cluster:
-        operation, cluster, survey = context.operation, context.operation.cluster, context.survey
+    def run(self, operation: Operation, /) -> Cluster:
+        cluster, survey = operation.cluster, self.findings.survey
         if survey.manager is not None:
             autolock.save_key(operation)
         elif any(node.is_in_swarm for node in survey.nodes.values()):

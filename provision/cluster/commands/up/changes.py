@@ -1,4 +1,4 @@
-"""The changes that `plan` shows, from which ``machine_plan`` derives the steps of `up`."""
+"""The changes that `plan` shows, from which ``plan.py`` derives the steps of `up`."""
 
 from __future__ import annotations
 
@@ -6,23 +6,18 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import inventory_plan
-from provision.cluster.commands.up.driver_choice import DriverChoice
 from provision.cluster.model.changes import Change, Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.shape import Shape
-from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action
 from provision.cluster.survey import (
     effects,
     restart,
 )
 from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.versions import Record
 from provision.errors import ProvisionError
-from provision.machines.driver import MachineSpec, MachineState
+from provision.machines.driver import MachineState
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +67,11 @@ class Plan:
         return [change.node for change in self.changes if change.verb == verb]
 
     @property
+    def new_nodes(self) -> list[str]:
+        """Return the names of the nodes that are created or adopted."""
+        return [*self.nodes("create"), *self.nodes("adopt")]
+
+    @property
     def reboots(self) -> list[str]:
         """Return the names of the nodes whose machines restart."""
         return [change.node for change in self.changes if change.program == "machine"]
@@ -91,30 +91,6 @@ class Plan:
         return (
             f"{subject}: {old} -> {new}; tolerated failures: {(old - 1) // 2} -> {(new - 1) // 2}"
         )
-
-
-@dataclass(frozen=True, slots=True)
-class Proposal:
-    """A plan, and what `up` needs to carry it out.
-
-    Parameters:
-        cluster: the cluster with its new declaration. It is not saved yet.
-        present: the cluster as it is saved; None if it is new.
-        specs: the machines. A new server's has the host key with which it was surveyed.
-        failures: the errors of new servers that cannot be surveyed. `up` cannot adopt them.
-        departures: the steps that promote, demote and remove nodes of the saved cluster.
-        versions: the record of what the nodes run, if software is to be installed.
-    """
-
-    plan: Plan
-    survey: Survey
-    cluster: Cluster
-    present: Cluster | None
-    choice: DriverChoice
-    specs: Sequence[MachineSpec]
-    failures: Mapping[str, ProvisionError]
-    departures: Sequence[Action[Operation]] = ()
-    versions: Record | None = None
 
 
 def compare(

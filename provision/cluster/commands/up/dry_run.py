@@ -8,7 +8,8 @@ from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import inventory_plan
-from provision.cluster.commands.up.changes import Plan, Proposal, with_changes
+from provision.cluster.commands.up.changes import Plan, with_changes
+from provision.cluster.commands.up.snapshot import Snapshot
 from provision.cluster.inventories.merged import encrypted_names
 from provision.cluster.inventories.source import LostInventory
 from provision.cluster.model.changes import Change
@@ -29,12 +30,12 @@ _RESTART_FACTS = {"docker_needs_restart": "docker", "consul_needs_restart": "con
 """The roles set these facts if a running program is older than its configuration."""
 
 
-def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
+def with_dry_run(snapshot: Snapshot, sessions: Sessions) -> Plan:
     """Return the plan with the changes that the playbooks report in check mode.
 
     This takes about as long as the playbooks themselves, and never leads to a refusal.
     """
-    result, present = proposal.plan, proposal.present
+    result, present = snapshot.plan, snapshot.present
     if present is None:
         return result
     has_consul, store = result.new.has_consul, present.store
@@ -42,9 +43,9 @@ def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
     busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
     nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
     # The stored inventory describes the present declaration, so the playbooks run on that.
-    cluster = inventory_plan.carry(present, proposal.cluster)
+    cluster = inventory_plan.carry(present, snapshot.cluster)
     cluster.use_settings(
-        proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
+        snapshot.cluster.project, {**snapshot.cluster.variables, "consul_enabled": has_consul}
     )
     differences = [Change("version", *pair) for pair in versions.differences(cluster, nodes)]
     changes: list[Change] = []
@@ -56,8 +57,8 @@ def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
         parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
         changes += playbook_changes(cluster, sessions, nodes, parts, "update")
     changes += [*_switches(cluster, result.new), *differences]
-    result = with_changes(result, changes, proposal.survey)
-    variables = changed_variables(present, proposal.cluster) if result.changes else {}
+    result = with_changes(result, changes, snapshot.survey)
+    variables = changed_variables(present, snapshot.cluster) if result.changes else {}
     return replace(result, variables=variables)
 
 

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from functools import partial
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from provision import grouping
+from provision.access.swarm import swarm_of
+from provision.access.view import NoAnswer, Node
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bake import with_baked_images
+from provision.cluster.commands.up.changes import Plan
 from provision.cluster.commands.up.observe import refuse
+from provision.cluster.commands.up.result import Up
 from provision.cluster.connections import login_choice
 from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.consul.settings import take_from_nodes
@@ -23,7 +27,7 @@ from provision.cluster.nodes.creation import create_missing, prepare
 from provision.cluster.nodes.data import replacement
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Action, Reach
+from provision.cluster.steps.step import Reach, Step, Wrapper
 from provision.cluster.survey import preflight, versions
 from provision.cluster.survey.effects import of_temporary_containers
 from provision.cluster.survey.look import look
@@ -31,36 +35,40 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, look_at
 from provision.cluster.swarm.install import configure
 from provision.errors import MachineError
-from provision.machines.driver import MachineSpec, Progress
-from provision.runner.events import Subscriber
-from provision.transport.pool import SessionPool
+from provision.machines.driver import MachineSpec
+from provision.terminal import quantity
+from provision.verify.checks.formation import is_consul_unformed
 
 
 @dataclass(slots=True)
-class Setup:
-    """What these steps work on.
+class Machines:
+    """What earlier steps of a command tell later ones about its machines.
 
     Parameters:
-        cluster: the cluster with its new declaration.
-        specs: the machines to create, with their images.
-        machines: maps each one's name to ``created``, ``adopted``, ``started``, or ``running``
+        specs: the machines to create. ``PrepareImage`` gives them their images.
+        outcomes: maps each one's name to ``created``, ``adopted``, ``started``, or ``running``
             if it was running before.
     """
 
-    cluster: Cluster
-    sessions: SessionPool
     specs: Sequence[MachineSpec]
-    progress: Progress
-    subscribers: Sequence[Subscriber] = ()
-    machines: dict[str, str] = field(default_factory=dict)
+    outcomes: dict[str, str] = field(default_factory=dict)
 
-    @property
-    def operation(self) -> Operation:
-        return Operation(self.cluster, self.sessions, partial(self.progress, ""), self.subscribers)
+
+@dataclass(frozen=True)
+class OnSavedCluster(Wrapper[Operation]):
+    """Run a step on the cluster with its saved nodes, which the new declaration may lack."""
+
+    saved: Cluster = field(repr=False)
+
+    def look_again(self, operation: Operation, /) -> Sequence[Effect]:
+        return self.inner.look_again(replace(operation, cluster=self.saved))
+
+    def run(self, operation: Operation, /) -> Any:
+        return self.inner.run(replace(operation, cluster=self.saved))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SetupStep(Action[Setup]):
+class SetupStep(Step[Operation]):
     """A step that leaves deployments alone unless it has effects.
 
     Parameters:
@@ -76,8 +84,8 @@ class SetupStep(Action[Setup]):
     reach = Reach.OWNERSHIP
     disturbs = False
 
-    def look_again(self, setup: Setup, /) -> Sequence[Effect]:
-        survey = look_at(setup.operation, self.restarting) if self.restarting else Survey()
+    def look_again(self, operation: Operation, /) -> Sequence[Effect]:
+        survey = look_at(operation, self.restarting) if self.restarting else Survey()
         return [loss for name in self.restarting for loss in of_temporary_containers(survey, name)]
 
 
@@ -90,6 +98,7 @@ class PrepareImage(SetupStep):
         removed: the nodes that earlier steps have removed from the saved cluster.
     """
 
+    machines: Machines
     baked: bool
     variables: Mapping[str, Any] = field(default_factory=dict, repr=False)
     removed: Sequence[str] = ()
@@ -97,27 +106,35 @@ class PrepareImage(SetupStep):
     def describe(self) -> str:
         return "prepare the network and the image"
 
-    def run(self, setup: Setup, /) -> str:
-        cluster, progress = setup.cluster, setup.progress
+    def run(self, operation: Operation, /) -> str:
+        cluster, progress = operation.cluster, operation.machine_progress
         for name in self.removed:
             cluster.endpoints.pop(name, None)
-        prepare(cluster, setup.specs, progress)
+        prepare(cluster, self.machines.specs, progress)
         is_known = not self.asks_versions or versions.CONSUL in versions.read(cluster.store)
         if cluster.endpoints and not is_known:
-            versions.renew(cluster, setup.sessions)
+            versions.renew(cluster, operation.sessions)
         if self.baked:
             variables = {**cluster.variables, **self.variables}
-            setup.specs = with_baked_images(
-                cluster, setup.specs, variables, progress=progress, subscribers=setup.subscribers
+            self.machines.specs = with_baked_images(
+                cluster,
+                self.machines.specs,
+                variables,
+                progress=progress,
+                subscribers=operation.subscribers,
             )
-        new = [spec for spec in setup.specs if spec.name not in cluster.endpoints]
+        new = [spec for spec in self.machines.specs if spec.name not in cluster.endpoints]
         return ", ".join(dict.fromkeys(s.image.partition("#sha")[0] for s in new if s.image))
 
 
 @dataclass(frozen=True, slots=True)
 class CreateMachines(SetupStep):
-    """Resize, create and start machines, and issue the certificates of all nodes."""
+    """Resize, create and start machines, and issue the certificates of all nodes.
 
+    ``create_missing`` calls the driver: ``provision/machines/vagrant/driver.py`` for a VM.
+    """
+
+    machines: Machines
     new: Sequence[str] = ()
     stopped: Sequence[str] = ()
     resized: Sequence[str] = ()
@@ -127,19 +144,19 @@ class CreateMachines(SetupStep):
         texts = [f"{verb} {grouping.names(names)}" for verb, names in work.items() if names]
         return "; ".join(texts) or "check the machines and their certificates"
 
-    def run(self, setup: Setup, /) -> str:
-        cluster, names = setup.cluster, [spec.name for spec in setup.specs]
-        resize.apply(cluster, self.resized, setup.progress)
-        changed = create_missing(cluster, setup.specs, setup.progress)
-        if login_choice.use_working(cluster, setup.sessions, sorted({*names} - {*self.new})):
+    def run(self, operation: Operation, /) -> str:
+        cluster, names = operation.cluster, [spec.name for spec in self.machines.specs]
+        resize.apply(cluster, self.resized, operation.machine_progress)
+        changed = create_missing(cluster, self.machines.specs, operation.machine_progress)
+        if login_choice.use_working(cluster, operation.sessions, sorted({*names} - {*self.new})):
             cluster.save()
-        setup.machines = dict.fromkeys(names, "running")
+        self.machines.outcomes = dict.fromkeys(names, "running")
         for name in changed:
             origin = "adopted" if name in servers.names(cluster) else "created"
-            setup.machines[name] = "started" if name in self.stopped else origin
+            self.machines.outcomes[name] = "started" if name in self.stopped else origin
         docker_tls.ensure(cluster)
         consul_tls.ensure(cluster)
-        counts = Counter(setup.machines.values()) + Counter(resized=len(self.resized))
+        counts = Counter(self.machines.outcomes.values()) + Counter(resized=len(self.resized))
         changes = ("created", "adopted", "started", "running", "resized")
         return ", ".join(f"{counts[name]} {name}" for name in changes if counts[name])
 
@@ -157,8 +174,8 @@ class Connect(SetupStep):
     def describe(self) -> str:
         return "connect to the nodes, and mark them as this cluster's"
 
-    def run(self, setup: Setup, /) -> None:
-        cluster, sessions, survey = setup.cluster, setup.sessions, self.survey
+    def run(self, operation: Operation, /) -> None:
+        cluster, sessions, survey = operation.cluster, operation.sessions, self.survey
         view = cluster.view(sessions)
         if findings := view.for_each(view.nodes, view.check_connection):
             raise MachineError(
@@ -172,8 +189,8 @@ class Connect(SetupStep):
             survey = Survey({**survey.nodes, **self.survey.nodes}, survey.silent)
         ownership.require_owner(cluster, sessions)
         take_from_nodes(cluster, sessions, survey)
-        port_restriction.apply(cluster, sessions, setup.progress, survey)
-        preflight.warn(cluster.store, view, setup.progress)
+        port_restriction.apply(cluster, sessions, operation.machine_progress, survey)
+        preflight.warn(cluster.store, view, operation.machine_progress)
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,8 +202,8 @@ class ResizeRunning(SetupStep):
     def describe(self) -> str:
         return "restart resized VMs"
 
-    def run(self, setup: Setup, /) -> str:
-        resize.apply_with_restarts(setup.operation, self.restarting, new=self.new, wait=self.wait)
+    def run(self, operation: Operation, /) -> str:
+        resize.apply_with_restarts(operation, self.restarting, new=self.new, wait=self.wait)
         return f"{len(self.restarting)} resized" if self.restarting else ""
 
 
@@ -202,16 +219,56 @@ class Install(SetupStep):
     def describe(self) -> str:
         return f"run the playbook {self.playbook} on {', '.join(self.names) or 'all nodes'}"
 
-    def run(self, setup: Setup, /) -> None:
+    def run(self, operation: Operation, /) -> str:
         if self.asks_versions:
-            versions.prepare(setup.cluster, setup.sessions)
+            versions.prepare(operation.cluster, operation.sessions)
         variables = {
             "docker_warn_of_fallback": False,
             versions.REPORTS_FALLBACKS: True,
-            **setup.cluster.variables,
+            **operation.cluster.variables,
         }
-        configure(setup.operation, self.playbook, self.names, variables=variables, wait=self.wait)
+        configure(operation, self.playbook, self.names, variables=variables, wait=self.wait)
         if not self.names:
-            replacement.put_back(setup.operation)
-        for line in versions.finish(setup.cluster, setup.sessions, only=self.names):
-            setup.progress("", f"warning: {line}")
+            replacement.put_back(operation)
+        for line in versions.finish(operation.cluster, operation.sessions, only=self.names):
+            operation.progress(f"warning: {line}")
+        names = self.names or list(operation.cluster.endpoints)
+        return names[0] if len(names) == 1 else quantity(len(names), "node")
+
+
+@dataclass(frozen=True, slots=True)
+class SaveSettings(SetupStep):
+    """The last step of `up`, which returns its result."""
+
+    plan: Plan
+    machines: Machines
+    is_installed: bool
+
+    def describe(self) -> str:
+        return "save the settings"
+
+    def run(self, operation: Operation, /) -> Up:
+        cluster, old = operation.cluster, self.plan.old
+        cluster.project.store_variables(cluster.store)
+        joined = self._joined_nodes(operation) if self.is_installed else ()
+        awaits_consul = (
+            bool(joined)
+            and cluster.has_consul
+            and (not (old and old.has_consul) or is_consul_unformed(operation.view))
+        )
+        return Up(cluster, self.machines.outcomes, joined, awaits_consul=awaits_consul)
+
+    def _joined_nodes(self, operation: Operation) -> list[str]:
+        """Return the nodes that are already in the swarm with their final role."""
+        view, outcomes = operation.view, self.machines.outcomes
+        # New nodes have not joined this swarm. Adopted servers may belong to another one.
+        pending = {name for name in outcomes if outcomes[name] in ("created", "adopted")}
+        if not self.plan.reduces:
+            pending.update(self.plan.nodes("promote"))
+
+        def is_member(node: Node) -> bool:
+            with suppress(NoAnswer):
+                return swarm_of(view, node).get("LocalNodeState") != "inactive"
+            return False
+
+        return [node.name for node in view.nodes if node.name not in pending and is_member(node)]

@@ -10,7 +10,8 @@ from dataclasses import dataclass
 
 import pytest
 
-from provision.cluster.commands.up.observe import propose
+from provision.cluster.commands.up.observe import observe
+from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.servers import read_servers
 from provision.cluster.survey import system
@@ -199,18 +200,13 @@ def test_the_survey_waits_for_cloud_init_and_apt(
 
     def host_names(request: ClusterRequest, **variables: str) -> list[str]:
         with SessionPool() as sessions:
-            proposal = propose(
+            snapshot = observe(
                 ClusterStore(site.cli.folder / "workspace", "lab"),
-                request,
+                UpRequest(request, variables=variables),
                 sessions,
-                driver=None,
-                driver_options={},
-                install=True,
-                project=None,
-                variables=variables,
-                progress=finish_boot,
+                finish_boot,
             )
-        return [node.host_name or node.name for node in proposal.cluster.declaration.nodes]
+        return [node.host_name or node.name for node in snapshot.cluster.declaration.nodes]
 
     with monkeypatch.context() as patch:
         patch.setattr(system, "BUSY_TIMEOUT", 0)

@@ -13,7 +13,7 @@ import pytest
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap.command import bootstrap
 from provision.cluster.commands.machine import lifecycle
-from provision.cluster.commands.up.steps import CreateMachines, Setup
+from provision.cluster.commands.up.steps import CreateMachines, Machines
 from provision.cluster.connections.each_machine import on_each_machine
 from provision.cluster.connections.machine_lookup import all_machines, find
 from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
@@ -135,10 +135,10 @@ def test_up_distinguishes_new_machines_from_started_ones(tmp_path: Path) -> None
     states = {"lab-node-1": MachineState.RUNNING, "lab-node-2": MachineState.STOPPED}
     cluster = static_cluster(tmp_path, {}, shape)
     cluster.driver = MachinesInStates(states)
-    setup = Setup(cluster, SessionPool(), shape.specs("lab"), print)
+    operation, machines = Operation(cluster, SessionPool(), print), Machines(shape.specs("lab"))
     with cluster.store.lock():
-        result = CreateMachines(["lab-node-3", "web"], ["lab-node-2"]).run(setup)
-    assert list(setup.machines.values()) == ["running", "started", "created", "adopted"]
+        result = CreateMachines(machines, ["lab-node-3", "web"], ["lab-node-2"]).run(operation)
+    assert list(machines.outcomes.values()) == ["running", "started", "created", "adopted"]
     assert result == "1 created, 1 adopted, 1 started, 1 running"
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from provision.cluster.commands.up.observe import plan
+from provision.cluster.commands.plan import plan
 from provision.cluster.model.declaration import MAX_NODES
 from provision.cluster.project.project_file import FILE, SCHEMA, read_project_file, stored_variables
 from provision.errors import DataError, UsageError

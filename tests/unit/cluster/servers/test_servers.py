@@ -12,7 +12,7 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.machine.create import MachineOptions, create
-from provision.cluster.commands.up.observe import plan
+from provision.cluster.commands.plan import plan
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.model.shape import Named, Shape
 from provision.cluster.servers import read_servers, require_free

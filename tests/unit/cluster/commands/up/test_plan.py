@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from provision.cli.app import run
-from provision.cluster.commands.up import observe as planning
+from provision.cluster.commands import plan as planning
 from provision.cluster.commands.up.changes import compare
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.model.request import ClusterRequest, apply

@@ -1,0 +1,77 @@
+"""Read the nodes for `bootstrap`. This changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from provision import grouping
+from provision.access import snapshot
+from provision.access.swarm import members
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.cluster import journal
+from provision.cluster.commands.bootstrap.plan import Snapshot
+from provision.cluster.model.declaration import Declaration
+from provision.cluster.steps.operation import Operation
+from provision.cluster.survey.model import Survey
+from provision.cluster.swarm.after_restart import interrupted
+from provision.cluster.swarm.drain import look_at
+from provision.errors import Unreachable, UsageError
+from provision.verify.checks import network_agents
+from provision.verify.checks.formation import is_consul_unformed
+
+
+def observe(
+    operation: Operation, declaration: Declaration, parts: Sequence[str], *, check: bool
+) -> Snapshot:
+    """Read the nodes. This needs no quorum, and lists services only if some would be affected."""
+    view, store = operation.view, operation.cluster.store
+    # A hung Engine must not delay the repair of Consul.
+    asks_docker = "swarm" in parts or is_consul_unformed(view)
+    states = _installed_nodes(
+        view, ["dockerd", "consul_agent"] if asks_docker else ["consul_agent"]
+    )
+    swarms = {node: state.docker.swarm for node, state in states.items()}
+    working = [n for n, s in swarms.items() if s.get("ControlAvailable") and not s.get("Error")]
+    restarting, draining, unfinished = list[str](), list[str](), False
+    if "swarm" in parts:
+        unfinished = bool(interrupted(view))
+        restarting = [node.name for node, s in swarms.items() if s.get("LocalNodeState") == "error"]
+    if "swarm" in parts and working:
+        drained = [
+            n.name for n in declaration.nodes if declaration.resolve(n).availability == "drain"
+        ]
+        with suppress(NoAnswer):
+            entries = members(view, working[0]) if drained else ()
+            draining = [e.name for e in entries if e.name in drained and e.availability != "drain"]
+            # A real run gives agents time to find each other, and announces a restart only then.
+            cut_off = network_agents.gossip.findings(view)
+            restarting += [f.node for f in cut_off if f.repair and (f.is_final or check)]
+    return Snapshot(
+        {node.name: state for node, state in states.items()},
+        is_new=bool(view.servers) and all(states[n].consul.is_unused for n in view.servers),
+        entries=[entry for entry in journal.REPORTED if entry.exists(store)],
+        has_quorum=bool(working),
+        has_unfinished_restart=unfinished,
+        restarting=restarting,
+        draining=draining,
+        survey=look_at(operation, declaration.names) if restarting or draining else Survey(),
+    )
+
+
+def _installed_nodes(
+    view: ClusterView, programs: Sequence[snapshot.Part]
+) -> dict[Node, snapshot.NodeState]:
+    """Raise an error unless every node answers and has those of the programs that it needs."""
+    states, findings = view.ask_each(view.nodes, lambda node: snapshot.of(view, node, *programs))
+    findings += [
+        Finding(node.name, "lacks Docker or Consul" if node.consul else "lacks Docker")
+        for node, state in states.items()
+        if not (state.docker.is_installed and state.consul.is_installed)
+    ]
+    if findings:
+        raise (Unreachable if any(finding.unreachable for finding in findings) else UsageError)(
+            grouping.joined(findings),
+            hint="run `provision up` to start the machines and install missing software",
+        )
+    return states

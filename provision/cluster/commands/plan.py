@@ -1,0 +1,77 @@
+"""`provision plan`: show what `up` and `bootstrap` would change. This changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from provision.cluster.commands.up.changes import Plan
+from provision.cluster.commands.up.dry_run import with_dry_run
+from provision.cluster.commands.up.observe import (
+    machines_of,
+    observe,
+    with_driver_warnings,
+    with_requirements,
+)
+from provision.cluster.commands.up.request import UpRequest
+from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.nodes.data import saved_volumes
+from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.steps.operation import convert_no_answer
+from provision.cluster.survey import (
+    effects,
+)
+from provision.cluster.survey.look import (
+    with_disks,
+)
+from provision.errors import ProvisionError
+from provision.machines.driver import Progress
+from provision.machines.store import ClusterStore
+from provision.transport.pool import SessionPool
+
+
+def plan(
+    workspace: Path,
+    name: str,
+    options: ClusterRequest | Mapping[str, Any],
+    project: ProjectFile | None = None,
+    *,
+    driver: str | None = None,
+    driver_options: Mapping[str, str] | None = None,
+    install: bool = True,
+    variables: Mapping[str, Any] | None = None,
+    progress: Progress = lambda machine, line: None,
+) -> Plan:
+    """Return the changes that `up` would make with the same arguments.
+
+    If all machines stay as they are, the plan also contains the changes of `bootstrap`.
+
+    Raises:
+        UsageError: `up` would refuse the request. An unmet requirement is only a warning.
+    """
+    request = UpRequest(
+        options, driver, driver_options or {}, install, project=project, variables=variables
+    )
+    with SessionPool() as sessions, convert_no_answer():
+        snapshot = observe(ClusterStore(workspace, name), request, sessions, progress)
+        try:
+            snapshot = with_driver_warnings(with_requirements(snapshot, request, sessions))
+        except ProvisionError as obstacle:
+            snapshot = replace(snapshot, plan=_despite(snapshot, obstacle))
+        result = with_dry_run(snapshot, sessions) if install else snapshot.plan
+        return replace(result, failures=snapshot.failures)
+
+
+def _despite(snapshot: Snapshot, obstacle: ProvisionError) -> Plan:
+    """Return a plan that cannot run yet, with the losses that the nodes and their disks show."""
+    result, present, losses = snapshot.plan, snapshot.present, []
+    if present and (leaving := result.nodes("remove")):
+        survey = with_disks(snapshot.survey, present, machines_of(present, present), leaving)
+        effects.refuse_stranded(survey, leaving)
+        losses = effects.of_removal(survey, leaving)
+        losses += saved_volumes.of_removal(present.store, leaving)
+    warnings = [*result.warnings, f"`up` would refuse this plan: {obstacle.message}"]
+    return replace(result, effects=[*losses, *result.effects], warnings=warnings)

@@ -1,0 +1,76 @@
+"""The first step of `up`, which tells the user what the others will do."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from provision import grouping
+from provision.cluster.commands.up.changes import Plan
+from provision.cluster.commands.up.driver_choice import remove_failed_attempt
+from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.commands.up.steps import SetupStep
+from provision.cluster.model.changes import Change, Verb
+from provision.cluster.steps.operation import Operation
+from provision.cluster.survey import versions
+from provision.report.command_output import CommandOutput
+from provision.terminal import quantity
+
+_SHOWN_SERVERS = 5
+
+
+@dataclass(frozen=True, slots=True)
+class Announce(SetupStep):
+    """Announce the plan, remove a failed attempt, and store the record of the nodes' versions."""
+
+    snapshot: Snapshot = field(repr=False)
+
+    def describe(self) -> str:
+        nodes = quantity(len(self.snapshot.specs), "node")
+        return f"prepare cluster {self.snapshot.cluster.name} for {nodes}"
+
+    def run(self, operation: Operation, /) -> None:
+        cluster, output = operation.cluster, operation.output
+        plan, choice = self.snapshot.plan, self.snapshot.choice
+        nodes = quantity(len(self.snapshot.specs), "node")
+        output.heading(f"{cluster.name} · {nodes} · {cluster.driver.name}")
+        if choice.reason:
+            operation.progress(f"driver {choice.driver}: {choice.reason}")
+        if not plan.needs_approval:
+            _announce(plan, output)
+        _announce_addresses(plan, output)
+        if choice.abandoned:
+            remove_failed_attempt(choice.abandoned)
+            cluster.subnet = cluster.declaration.subnet
+        if self.snapshot.versions:
+            versions.write(cluster.store, self.snapshot.versions)
+
+
+def _announce(plan: Plan, output: CommandOutput) -> None:
+    """Show what a plan that needs no approval does to the things that users have brought."""
+
+    def kind(change: Change) -> tuple[str, str]:
+        pattern = grouping.pattern(change.details, change.node)
+        return change.verb, change.node + pattern if output.verbosity else pattern
+
+    for change, others in grouping.grouped(plan.changes, lambda change: change.node, kind):
+        if change.verb == "undeclared":
+            text = f"warning: {change.node} {change.details}"
+            output.progress("", grouping.with_others(text, others))
+        elif change.verb == "adopt":
+            text = f"note: adopting {change.node}: {change.details}"
+            output.progress("", grouping.with_others(text, others))
+    for effect in plan.effects:
+        output.progress("", f"{'warning' if effect.verb == Verb.STOP else 'note'}: {effect}")
+
+
+def _announce_addresses(plan: Plan, output: CommandOutput) -> None:
+    """Show the addresses that the plan selects, and what they expose."""
+    servers = [server for server in plan.addresses if server.reason]
+    shown = servers if output.verbosity else servers[:_SHOWN_SERVERS]
+    for server in shown:
+        output.progress("", f"note: {server}")
+    if hidden := len(servers) - len(shown):
+        rest = quantity(hidden, "more server")
+        output.progress("", f"note: `provision plan` lists the addresses of {rest}")
+    for warning in plan.warnings:
+        output.progress("", f"warning: {warning}")

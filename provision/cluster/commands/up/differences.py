@@ -1,0 +1,127 @@
+"""List how the surveyed nodes differ from their declaration. This asks no node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from provision.agent.cluster.survey.stored import may_hold_data
+from provision.cluster import servers
+from provision.cluster.cluster import Cluster
+from provision.cluster.commands.up import inventory_plan
+from provision.cluster.commands.up.changes import Plan, with_changes
+from provision.cluster.model.changes import Change, Effect, Kind, Verb
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.nodes import port_restriction
+from provision.cluster.project.project_file import FILE
+from provision.cluster.survey import (
+    addresses,
+    network,
+    owner,
+)
+from provision.cluster.survey.look import (
+    SECTIONS,
+    surviving_disks,
+)
+from provision.cluster.survey.model import Survey
+from provision.machines.driver import Machine
+from provision.terminal import quantity
+
+
+def with_differences(
+    plan: Plan,
+    cluster: Cluster,
+    preview: Cluster,
+    present: Cluster | None,
+    survey: Survey,
+    *,
+    request: ClusterRequest,
+    resizes: Sequence[Change],
+    install: bool,
+) -> Plan:
+    """Add the changes of settings to a plan that has those of machines and roles.
+
+    Parameters:
+        cluster, present: as in ``Snapshot``.
+        preview: ``cluster`` with the endpoints that it is about to get.
+    """
+    changes = [_with_contents(change, survey) for change in plan.changes]
+    changes += resizes
+    changes += _undeclared(cluster, request)
+    changes += inventory_plan.changes(present, preview)
+    for section in SECTIONS.values() if install else [owner]:
+        changes += section.changes(preview, survey)
+    changes += addresses.changes(preview, survey, cluster.endpoints)
+    exposures: list[str] = []
+    if install:
+        changes += port_restriction.changes(preview, survey)
+        selected = [server for server in plan.addresses if server.reason]
+        is_restricted = port_restriction.is_on(preview, survey)
+        exposures += network.warnings(preview, survey, selected, is_restricted=is_restricted)
+    ignored = [*inventory_plan.warnings(preview, request), *_ignored_sizes(preview, request)]
+    return with_changes(replace(plan, changes=[], warnings=[*ignored, *exposures]), changes, survey)
+
+
+def of_lost_machines(
+    cluster: Cluster, machines: Sequence[Machine], survey: Survey, created: Sequence[str]
+) -> Iterator[Effect]:
+    """Yield what the machines that are created again have kept and lost."""
+    surviving = set(surviving_disks(cluster, machines))
+    for name in (name for name in created if name in cluster.endpoints):
+        if name in surviving:
+            is_container = (
+                cluster.declaration.node(name).driver or cluster.driver.name
+            ) == "docker"
+            details = "its other files, including Consul's data, were lost with its container"
+            yield Effect(
+                Verb.KEEP, Kind.ALL, "volumes and images", name, details if is_container else ""
+            )
+            if not is_container:
+                continue
+        for service in survey.services:
+            data = [
+                *(() if name in surviving else service.volumes),
+                *filter(may_hold_data, service.binds),
+            ]
+            if data and name in service.ran_on:
+                details = f"the new machine lacks its data in {', '.join(data)}"
+                yield Effect(
+                    Verb.STOP if service.has_home else Verb.RESTART,
+                    Kind.SERVICE,
+                    service.name,
+                    name,
+                    details,
+                )
+
+
+def _with_contents(change: Change, survey: Survey) -> Change:
+    """Return a change that says what a server holds, if it adopts one."""
+    node = survey.nodes.get(change.node)
+    if change.verb != "adopt":
+        return change
+    if reason := survey.why_unknown(change.node):
+        return replace(change, details=f"{change.details}; its contents are unknown: {reason}")
+    counts = {"container": len(node.containers), "volume": len(node.volumes)} if node else {}
+    if texts := [quantity(count, kind) for kind, count in counts.items() if count]:
+        return replace(change, details=f"{change.details}; keeps its {' and '.join(texts)}")
+    return change
+
+
+def _undeclared(cluster: Cluster, request: ClusterRequest) -> Iterator[Change]:
+    """Yield the cluster's servers that are missing among the servers of ``provision.yaml``."""
+    declared_names = {node.name for node in request.named}
+    for name in servers.names(cluster) if cluster.project.servers and declared_names else ():
+        if name not in declared_names:
+            yield Change(
+                "undeclared",
+                name,
+                f"is no longer in {FILE}, but stays a member; run `provision node remove {name}` "
+                "to remove it",
+            )
+
+
+def _ignored_sizes(cluster: Cluster, request: ClusterRequest) -> list[str]:
+    if cluster.store.imported.exists() or not all(n.is_server for n in cluster.declaration.nodes):
+        return []
+    sizes = [name for name in ("cpus", "memory", "disk") if getattr(request, name) is not None]
+    return [f"--{name} has no effect: all nodes are existing servers" for name in sizes]

@@ -1,0 +1,25 @@
+"""What `up` or `plan` is asked for."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.swarm.drain import DRAIN_TIMEOUT
+
+
+@dataclass(frozen=True, slots=True)
+class UpRequest:
+    """The function ``up`` in ``provision.cluster.up`` explains the fields."""
+
+    options: ClusterRequest | Mapping[str, Any]
+    driver: str | None = None
+    driver_options: Mapping[str, str] = field(default_factory=dict)
+    install: bool = True
+    baked: bool = True
+    project: ProjectFile | None = None
+    variables: Mapping[str, Any] | None = field(default=None, repr=False)
+    wait: float = DRAIN_TIMEOUT

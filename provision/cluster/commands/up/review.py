@@ -1,0 +1,64 @@
+"""Show the plan of `up` for approval before nodes are removed, demoted or reconfigured."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from provision.cluster.commands.up.changes import Plan, with_changes
+from provision.cluster.commands.up.dry_run import with_dry_run
+from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.model.changes import Effect
+from provision.cluster.steps.consent import Consent
+from provision.errors import UsageError
+from provision.transport.pool import SessionPool
+
+
+class Review:
+    """The approval of one `up`, which plans again after a question or a wait for the lock.
+
+    Parameters:
+        approve, consent: as for ``up``.
+    """
+
+    def __init__(self, approve: Callable[[Plan], None] | None, consent: Consent | None) -> None:
+        self._approve = approve
+        self._has_consent = consent is not None
+        self._answers = consent or Consent(yes=approve is not None)
+        self._plans: list[Plan] = []
+
+    @property
+    def consent(self) -> Consent:
+        """Return the consent that the executor asks."""
+        return replace(self._answers, show_effect=self._show_effect)
+
+    def show(
+        self, snapshot: Snapshot, sessions: SessionPool, *, install: bool, check: bool
+    ) -> Snapshot:
+        """Show a plan once if it needs approval, and return the snapshot with what was shown.
+
+        Raises:
+            UsageError: the plan needs an approval that nobody can give.
+        """
+        plan = snapshot.plan
+        was_approved = any(earlier.needs_approval for earlier in self._plans)
+        is_shown = check or (plan.needs_approval and not was_approved)
+        if is_shown and install:
+            plan = with_dry_run(snapshot, sessions)
+        elif self._plans:  # The slow dry run is not repeated, but its restarts are still due.
+            restarts = [change for change in self._plans[-1].changes if change.verb == "restart"]
+            plan = with_changes(plan, restarts, snapshot.survey)
+        if is_shown and self._approve:
+            self._approve(plan)
+        elif is_shown and not self._has_consent and not check:
+            raise UsageError(
+                f"this would {'remove or demote' if plan.reduces else 'reconfigure'} nodes",
+                hint="run `provision plan` to see which ones",
+            )
+        self._plans.append(plan)
+        return replace(snapshot, checked_plan=plan)
+
+    def _show_effect(self, effect: Effect) -> None:
+        """Leave effects that need no answer to ``Announce``, which shows them after the heading."""
+        if self._plans[-1].needs_approval or effect.loses_data:
+            replace(self._answers, yes=True, delete_volumes=True).ask([effect])

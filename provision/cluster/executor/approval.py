@@ -1,0 +1,97 @@
+"""Show the steps of a command, and get the consent to their effects."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from provision.cluster.model.changes import Effect, Verb
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.step import CheckableStep, Context, Step
+from provision.errors import UsageError
+from provision.terminal import clean
+
+RESTART_NOTE = "note: a restart of Docker also starts services that stopped with their node"
+
+
+def describe(
+    steps: Sequence[Step[Any]], context_of: Callable[[Step[Any]], Any], show: Callable[[str], None]
+) -> Any:
+    """Do a dry run, and return the result of the last step that has its own."""
+    result = None
+    for number, step in enumerate(steps, 1):
+        if not isinstance(step, CheckableStep):
+            show(clean(f"{number}. {step.describe()}"))
+        for line in (*step.details(), *step.effects()):
+            show(clean(f"   {line}"))
+        if isinstance(step, CheckableStep):
+            result = step.run(context_of(step), check=True)
+    if any(step.restarts_docker for step in steps):
+        show(RESTART_NOTE)
+    return result
+
+
+class Approval:
+    """Show steps, get the consent to them, and remember which effects it covers.
+
+    Attributes:
+        has_asked: whether a person was asked, which may have taken any time.
+
+    Raises:
+        UsageError: the steps need an option that was not given. Nothing was changed.
+    """
+
+    def __init__(self, steps: Sequence[Step[Any]], consent: Consent) -> None:
+        self._consent = consent
+        binding = [step for step in steps if self._is_binding(step)]
+        question = " ".join(dict.fromkeys(step.question for step in binding if step.question))
+        effects = list(dict.fromkeys(effect for step in binding for effect in step.effects()))
+        for number, step in enumerate(steps, 1):
+            if question and consent.prompt and not consent.yes and len(steps) > 1:
+                consent.show(clean(f"{number}. {step.describe()}"))
+            for line in step.details():
+                consent.show(clean(line))
+            if not self._is_binding(step):  # The others' effects come with the question.
+                for effect in step.effects():
+                    consent.show(str(effect))
+        self._covers_questions = bool(question) or consent.yes
+        if not question and (consent.delete_volumes or not any(e.loses_data for e in effects)):
+            consent = replace(consent, yes=True)
+        consent.ask(effects, question or "Continue?")
+        self.has_asked = not consent.yes
+        self._effects = {replace(e, details="") for step in steps for e in step.effects()}
+
+    def require(self, step: Step[Any], effects: Sequence[Effect]) -> None:
+        """Show the new ones among some effects. Raises UsageError unless they are allowed."""
+        known, consent = self._effects, self._consent
+        known |= {replace(effect, loses_data=False) for effect in known}
+        new = [e for e in effects if e.verb != Verb.KEEP and replace(e, details="") not in known]
+        is_loss = not consent.delete_volumes and any(effect.loses_data for effect in new)
+        if self._is_binding(step) and (
+            is_loss or (new and self.has_asked) or (step.question and not self._covers_questions)
+        ):
+            raise UsageError(
+                clean(f"did not {step.describe()}, because the cluster has changed since the plan")
+                + "".join(f"\n  {effect}" for effect in new),
+                hint="run the same command again to see the new plan",
+            )
+        replace(consent, yes=True, delete_volumes=True).ask(new)
+        known |= {replace(effect, details="") for effect in new}
+
+    def require_now(self, step: Step[Context], context: Context) -> None:
+        """Raise UsageError if a step would now delete something that is not approved."""
+        self.require(step, [effect for effect in step.look_again(context) if effect.destroys])
+
+    def _is_binding(self, step: Step[Any]) -> bool:
+        return bool(self._consent.prompt) or not step.terminal_only
+
+
+def carry_out(steps: Sequence[Step[Context]], context: Context, consent: Consent) -> Any:
+    """Get the approval of steps whose caller has the locks, and return the last one's result."""
+    approval = Approval(steps, consent)
+    result = None
+    for step in steps:
+        approval.require_now(step, context)
+        result = step.run(context)
+    return result
