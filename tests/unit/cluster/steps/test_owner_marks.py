@@ -120,7 +120,7 @@ def test_down_keeps_what_the_cluster_has_not_formed(
         departure = Departure.plan(cluster, sessions, survey, ["web"])
     assert departure.leaving == {"web": []}
     effects = [(effect.verb, effect.name) for effect in departure.effects()]
-    assert effects == [("keep", "swarm"), ("keep", "data")]
+    assert effects == [("keep", "the swarm"), ("keep", "Consul's data")]
 
 
 def test_a_template_in_consuls_configuration_does_not_become_a_variable() -> None:

@@ -92,7 +92,7 @@ def test_every_recovery_saves_and_keeps_the_newest_state_of_one_swarm(operation)
         saving, lead, *rest = planned(operation(*disks))
         assert isinstance(saving, recovery_steps.BeginRecovery) and saving.node == lead.node
         assert copies[lead.node].last_write == max(disk.last_write for disk in copies.values())
-        deleted = {e.node for step in rest for e in step.effects() if e.name == "state"}
+        deleted = {e.node for step in rest for e in step.effects() if e.name == "the swarm's state"}
         assert deleted == {node.name for node in copies if node != lead.node}
 
 

@@ -43,7 +43,7 @@ def test_no_plan_loses_a_quorum(managers, servers, interrupted, selected):
                 running = {node for node in group if group[node] or node in proven} - {step.node}
                 if step.node in group and 2 * len(running) <= len(group):
                     assert len(group) == 1
-                    assert name in [effect.name for effect in step.effects()]
+                    assert f"the quorum of {name}" in [effect.name for effect in step.effects()]
         assert not out_of_service
         proven = interrupted
     assert sorted(step.node for step in steps if isinstance(step, Maintain)) == sorted(selected)
