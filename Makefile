@@ -34,7 +34,7 @@ PYTEST_ON_NODES = $(WITH_ENGINE) $(PYTHON) -m pytest -n $(NODE_WORKERS) --dist l
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo down test test-data test-root test-fast test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
+.PHONY: help demo down test test-data test-root test-fast test-safeguards test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
 	bench-roles bench-tables clean lock record-release node-image prerequisites test-prerequisites
 
 help: ## List all targets
@@ -91,6 +91,9 @@ test-fast: $(VENV)/.installed ## Run the fastest checks and unit tests
 	$(VENV)/bin/mypy
 	$(VENV)/bin/lint-imports
 	$(PYTHON) -m pytest $(FAST_TESTS) --hypothesis-profile fast -n $(WORKERS) -q
+
+test-safeguards: test-prerequisites ## Test the commands that delete, overwrite, restore or lock, on simulated nodes
+	$(PYTHON) -m pytest tests/unit/safeguards tests/edits -m "not long" -n $(WORKERS) -q
 
 unit: $(VENV)/.installed ## Run the tests that need no nodes
 	$(PYTHON) -m pytest tests/edits tests/unit tests/compat tests/differential tests/contract -m "not long" -n $(WORKERS) -q

@@ -66,6 +66,7 @@ nav:
           - Files and system changes: reference/installed-files.md
       - Background:
           - How provision works: reference/design.md
+          - Extend and test provision: reference/development.md
           - Security: reference/security.md
           - Performance: reference/performance.md
           - Reliability: reference/reliability.md

@@ -132,7 +132,7 @@ class Settings:
         return self.named is not None or (self.file.name is None and bool(selected_cluster()))
 
     def refuse_loss(self, machines: Sequence[ClusterMachine] | None = None) -> None:
-        """Refuse another project's cluster as the gate would, for commands that only plan."""
+        """Refuse another project's cluster as the executor would, for commands that only plan."""
         from provision.cli.other_project import refuse_loss
 
         refuse_loss(self, machines)

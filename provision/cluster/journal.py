@@ -1,7 +1,7 @@
 """The journal: what an interrupted command has left to do, if the nodes cannot show it.
 
 Each entry is a file in the cluster's directory, with the same name and format in all releases.
-What another machine has to see is on the nodes, and ``gate.unfinished`` lists both.
+What another machine has to see is on the nodes, and ``executor.unfinished`` lists both.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Tell the gate for whom it works, without passing that through every command."""
+"""Tell the executor for whom it works, without passing that through every command."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from provision.cluster.steps.consent import Consent
 
 
 class DryRunFinished(Exception):
-    """The gate has shown the steps, so the command must not go on to report their success."""
+    """The executor has shown the steps, so the command must not go on to report their success."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""List the work that interrupted commands have left, for the gate and for `status`."""
+"""List the work that interrupted commands have left, for the executor and for `status`."""
 
 from __future__ import annotations
 

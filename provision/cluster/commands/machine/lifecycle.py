@@ -35,7 +35,7 @@ def _change(
     plan: Callable[[Execution, list[str]], list[Step[Operation]]],
     **rules: Any,
 ) -> None:
-    """Take machines of one or several clusters through the gate."""
+    """Take machines of one or several clusters through the executor."""
     names = {group[0].cluster.name: [m.name for m in group] for group in by_cluster(machines)}
 
     def plan_cluster(execution: Execution) -> list[Step[Operation]]:
