@@ -91,7 +91,7 @@ def rotate_tokens(ctx: click.Context, /, role: str) -> None:
 
     Nodes that have joined stay in the swarm. `provision swarm tokens --show` prints the new tokens.
     """
-    from provision.cluster.swarm.commands import RotateTokens, plan_update
+    from provision.cluster.swarm.credential_steps import RotateTokens, plan_update
 
     _change(ctx, plan_update, RotateTokens() if role == "both" else RotateTokens([role]))
 
@@ -106,7 +106,7 @@ def rotate_ca(ctx: click.Context, /) -> None:
     Waits until every node has a new certificate. Services are not interrupted. The join tokens
     change as well. Refuses if a node does not respond.
     """
-    from provision.cluster.swarm.commands import plan_authority
+    from provision.cluster.swarm.credential_steps import plan_authority
 
     _change(ctx, plan_authority)
 
@@ -125,7 +125,7 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     Warning: while autolock is on, `provision recover swarm` is impossible, and new backups cannot
     be restored. Take a backup before you turn it on.
     """
-    from provision.cluster.swarm.commands import SetAutolock, plan_update
+    from provision.cluster.swarm.credential_steps import SetAutolock, plan_update
 
     _change(ctx, plan_update, SetAutolock(state == "on"))
     secrets = open_cluster(ctx).store.secrets
@@ -145,7 +145,7 @@ def autolock(ctx: click.Context, /, state: str) -> None:
 @gated
 def unlock(ctx: click.Context, /) -> None:
     """Unlock managers that have restarted."""
-    from provision.cluster.swarm.commands import plan_unlock
+    from provision.cluster.swarm.credential_steps import plan_unlock
 
     if not _change(ctx, plan_unlock):
         click.echo("no manager is locked")
@@ -162,7 +162,7 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
 
     Old keys are kept, because a manager that is down during the rotation still needs one.
     """
-    from provision.cluster.swarm.commands import plan_key
+    from provision.cluster.swarm.credential_steps import plan_key
 
     key = _change(ctx, plan_key, rotate)
     click.echo(key if show else f"{key[:12]}…")

@@ -11,7 +11,7 @@ from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order
-from provision.cluster.swarm import commands
+from provision.cluster.swarm import credential_steps
 from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.upgrade import (
     PackageChange,
@@ -81,11 +81,11 @@ def start_stopped(
 
 
 def set_autolock(operation: Operation, enabled: bool) -> None:
-    commands.SetAutolock(enabled).run(operation)
+    credential_steps.SetAutolock(enabled).run(operation)
 
 
 def rotate_key(operation: Operation) -> None:
-    run_actions(operation, commands.plan_key(operation, rotate=True))
+    run_actions(operation, credential_steps.plan_key(operation, rotate=True))
 
 
 def autolock_is_off() -> UsageError:
