@@ -11,14 +11,12 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import change_cluster, consent, gated, open_cluster
+from provision.cli.operation import consent, gated, open_cluster, open_target
 from provision.cli.output import table
-from provision.cluster.steps.step import Step, with_approval
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
-    from provision.cluster.steps.operation import Operation
 
 SHELLS = click.Choice(["bash", "zsh", "sh", "fish", "powershell", "cmd"])
 
@@ -205,17 +203,11 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     cluster's directory before it replaces it. FILE can come from another cluster. In that case,
     this cluster's ACL tokens are added to the restored state, so they keep working.
     """
-    from provision.cluster.consul.backup import plan_restore
-    from provision.cluster.steps.operation import ConsulOperation
+    from provision.cluster.commands import consul
 
-    name = settings(ctx).cluster
-
-    def plan(operation: ConsulOperation) -> list[Step[Operation]]:
-        question = f"Replace the whole Consul state of cluster '{name}' with this?"
-        return with_approval(plan_restore(operation, file), question)
-
-    change_cluster(ctx, ConsulOperation, plan, consent=consent(yes=yes))
-    click.echo(f"restored {file} to cluster {name}")
+    with open_target(ctx) as target:
+        consul.restore(target, file, consent(yes=yes))
+    click.echo(f"restored {file} to cluster {target.name}")
 
 
 @command.command("rotate")
@@ -230,16 +222,12 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     Consul stays available: old and new secrets are both valid until every node uses the new ones.
     Agents restart one at a time, the leader last.
     """
-    from provision.cluster.consul import rotate as rotation
-    from provision.cluster.steps.operation import ConsulOperation
+    from provision.cluster.commands import consul
 
     if authority and secret != "certs":
         raise UsageError(f"--authority cannot be used with '{secret}', only with 'certs'")
-
-    def plan(operation: ConsulOperation) -> list[Step[Operation]]:
-        return rotation.plan(operation, secret, authority=authority)
-
-    change_cluster(ctx, ConsulOperation, plan)
+    with open_target(ctx) as target:
+        consul.rotate(target, secret, authority=authority)
     click.echo(f"cluster {settings(ctx).cluster}: {secret} rotated")
 
 
@@ -265,9 +253,7 @@ def upgrade(
 
     Downgrades are refused, and so are upgrades that HashiCorp does not support in one step.
     """
-    from provision.cluster.consul import plans
-    from provision.cluster.consul.upgrade import observe
-    from provision.cluster.steps.operation import ConsulOperation
+    from provision.cluster.commands import consul
 
     if not (version or file):
         raise UsageError(
@@ -276,15 +262,8 @@ def upgrade(
         )
     if file and mirror:
         raise UsageError("--file and --mirror cannot be used together")
-    variables: dict[str, object] = {"consul_source": "file" if file else "release"}
-    variables |= {"consul_version": version} if version else {}
-    variables |= {"consul_release_url": mirror} if mirror else {}
-    variables |= {"consul_file": str(file.absolute())} if file else {}
-
-    def plan(operation: ConsulOperation) -> list[Step[Operation]]:
-        return plans.upgrade(observe(operation, variables), variables)
-
-    versions = change_cluster(ctx, ConsulOperation, plan)
+    with open_target(ctx) as target:
+        versions = consul.upgrade(target, version=version, mirror=mirror, file=file)
     table(("NODE", "CONSUL"), list(versions.items()))
 
 

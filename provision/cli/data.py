@@ -5,21 +5,22 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, replace
-from functools import partial
-from typing import Any
+from dataclasses import asdict
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from provision.cli.console import open_output
 from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.operation import change_cluster, consent, gated, open_operation
+from provision.cli.operation import consent, gated, open_operation, open_target
 from provision.cli.output import paragraph, steps, table
 from provision.cli.repository import open_repository, password_option, repository_option
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
-from provision.cluster.steps.step import Step
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
+
+if TYPE_CHECKING:
+    from provision.data.contents import Item
 
 _PERIODS = ("last", "daily", "weekly", "monthly")
 
@@ -73,33 +74,24 @@ def backup(
     that is no longer saved. Keep the password in another place, because nothing can be restored
     without it.
     """
-    from provision.cluster.steps.operation import SwarmOperation
-    from provision.data.commands import back_up
-    from provision.data.steps.saving import BackupRun
+    from provision.data.commands import take_backup
 
     place = open_repository(ctx, repository, password_file, creates=True)
     rules = {period: count for period, count in keep.items() if count}
-    runs: list[BackupRun] = []
 
-    def begin(operation: SwarmOperation) -> BackupRun:
-        target = replace(place, progress=operation.progress)
-        runs.append(BackupRun(operation, target, dump_timeout=dump_timeout))
-        return runs[-1]
-
-    def plan(backup: BackupRun) -> list[Step[BackupRun]]:
-        planned, items = back_up(backup, rules, init=init)
+    def show(items: Sequence[Item]) -> None:
         if settings(ctx).check:
             _show_items(list(map(asdict, items)))
-        return planned
 
-    change_cluster(ctx, SwarmOperation, plan, complete=False, context=begin)
-    if missing := "".join(f"\n  {clean(line)}" for line in runs[-1].failures):
+    with open_target(ctx) as target:
+        run = take_backup(target, place, rules, init=init, dump_timeout=dump_timeout, show=show)
+    if missing := "".join(f"\n  {clean(line)}" for line in run.failures):
         raise MachineError(
-            f"backup {runs[-1].identity} in {place} lacks:{missing}",
+            f"backup {run.identity} in {place} lacks:{missing}",
             hint="correct the cause, and back up again; the rest is saved, and no earlier backup "
             "was deleted",
         )
-    click.echo(f"saved backup {runs[-1].identity} of cluster {settings(ctx).cluster} in {place}")
+    click.echo(f"saved backup {run.identity} of cluster {settings(ctx).cluster} in {place}")
 
 
 def _show_items(items: Sequence[Mapping[str, Any]]) -> None:
@@ -215,7 +207,6 @@ def restore(
     restart. Their present files are renamed, not deleted.
     """
     from provision.cluster.servers import read_servers
-    from provision.cluster.steps.operation import SwarmOperation
     from provision.data import commands, rebuilding
     from provision.data.planning.restore import Request
     from provision.machines.store import ClusterStore
@@ -238,14 +229,8 @@ def restore(
                 "the name to restore is empty", hint="give --service or --volume a name"
             )
         request = Request(service, volume, origin, node)
-        plan = partial(commands.restore, repository=place, named=named, request=request)
-        change_cluster(
-            ctx,
-            SwarmOperation,
-            plan,
-            complete=False,
-            consent=consent(yes=yes),
-        )
+        with open_target(ctx) as target:
+            commands.restore_data(target, place, named, request, consent(yes=yes))
         click.echo(f"restored {volume or f'the data of {service}'}")
         return
     options.passwords.is_adopting = bool(servers)
@@ -301,8 +286,7 @@ def home(
       provision cluster home shop_db --move     move it with its data
       provision cluster home shop_db --empty    start without its data
     """
-    from provision.cluster.steps.operation import SwarmOperation
-    from provision.data.commands import rehoming
+    from provision.data.commands import change_home
 
     if node is None and not (move or empty):
         _show_homes(ctx, service, as_json=as_json)
@@ -314,14 +298,8 @@ def home(
             "these options contradict each other",
             hint="use only one of --move and --empty, and --json only to list homes",
         )
-    plan = partial(rehoming, service=service, named=node, with_data=move, empty=empty)
-    change_cluster(
-        ctx,
-        SwarmOperation,
-        plan,
-        complete=False,
-        consent=consent(yes=yes),
-    )
+    with open_target(ctx) as target:
+        change_home(target, service, node, consent(yes=yes), with_data=move, empty=empty)
 
 
 def _show_homes(ctx: click.Context, service: str | None, *, as_json: bool) -> None:

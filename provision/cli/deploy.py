@@ -14,18 +14,15 @@ from provision.cli.context import common_options, settings
 from provision.cli.deployed import exec_, prune_builds, releases, rollback
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
-    change_services,
     consent,
     gated,
     open_cluster,
 )
 from provision.cli.output import progress, steps
-from provision.cluster.steps.step import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
-    from provision.cluster.steps.operation import Operation
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -213,6 +210,7 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     TRAEFIK_ROUTES       a file with routes to services that publish no port
     TRAEFIK_IMAGE        another image than Traefik's own
     """
+    from provision.cluster.commands.change import change_services
     from provision.stacks import examples
     from provision.stacks.request import DeployOptions
 
@@ -223,10 +221,8 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     def show(node: str, line: str) -> None:
         progress(node, with_cluster(line))
 
-    def plan(cluster: Cluster) -> list[Step[Operation]]:
-        return examples.plan(cluster, example, options, show)
-
-    change_services(ctx, plan)
+    cluster = open_cluster(ctx)
+    change_services(cluster, examples.plan(cluster, example, options, show))
     cluster = open_cluster(ctx)
     if example == "traefik" and any(map(os.environ.get, ("TRAEFIK_ROUTES", "TRAEFIK_ACME_EMAIL"))):
         labels = {name: f"{name} ({at.address})" for name, at in cluster.endpoints.items()}
@@ -278,13 +274,8 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
 
     Their services, networks, secrets, configs and releases are removed. Volumes are kept.
     """
-    from provision.stacks.commands import RemoveStack
+    from provision.stacks.commands import remove_stacks
 
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
-
-    def plan(cluster: Cluster) -> list[Step[Operation]]:
-        question = f"Remove {', '.join(stacks)}?"
-        return [RemoveStack(name, click.echo, question=question) for name in stacks]
-
-    change_services(ctx, plan, check=check, consent=consent(yes=yes))
+    remove_stacks(open_cluster(ctx), stacks, click.echo, consent(yes=yes), check=check)

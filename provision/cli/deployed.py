@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,10 +12,6 @@ from provision.cli.context import common_options, settings
 from provision.cli.operation import gated, open_cluster
 from provision.cli.output import progress, table
 from provision.terminal import clean, quantity
-
-if TYPE_CHECKING:
-    pass
-
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
 

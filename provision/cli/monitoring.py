@@ -10,7 +10,7 @@ import click
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import change_cluster, gated, open_cluster
+from provision.cli.operation import gated, open_cluster, open_target
 from provision.cli.output import heading, steps, table
 from provision.terminal import clean
 
@@ -39,10 +39,10 @@ def install(ctx: click.Context, /, node: str | None) -> None:
     The first installation restarts Docker, one node at a time. Run this command again after you
     add or remove nodes.
     """
-    from provision.cluster.commands.monitoring import plan_installation
-    from provision.cluster.steps.operation import Operation
+    from provision.cluster.commands.monitoring import install_prometheus
 
-    host = change_cluster(ctx, Operation, lambda operation: plan_installation(operation, node))
+    with open_target(ctx) as target:
+        host = install_prometheus(target, node)
     click.echo(
         f"cluster {settings(ctx).cluster}: Prometheus on {host.name} collects metrics from all "
         "nodes"

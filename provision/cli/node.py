@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,21 +11,14 @@ from provision.cli import node_upgrade
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
-    change_cluster,
     consent,
     delete_volumes_option,
     gated,
     open_operation,
+    open_target,
 )
 from provision.cli.output import table
-from provision.cluster.steps.step import Step, with_approval
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.model.changes import Effect
-    from provision.cluster.nodes.planning import Plan
-    from provision.cluster.steps.consent import Consent
-    from provision.cluster.steps.operation import Operation
 
 node_argument = click.argument("node", metavar="NODE", shell_complete=complete_nodes)
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
@@ -99,7 +90,12 @@ def drain(
 
     A service whose data has its home on the node waits for it, unless you add --move-data.
     """
-    _set_availability(ctx, node, "drain", None if no_wait else timeout, move_data)
+    from provision.cluster.commands.node import set_availability
+    from provision.data.commands import evacuation
+
+    wait = None if no_wait else timeout
+    with open_target(ctx) as target:
+        set_availability(target, node, "drain", wait, evacuation if move_data else None)
 
 
 @command.command("pause")
@@ -112,7 +108,10 @@ def pause(ctx: click.Context, /, node: str) -> None:
 
     Running tasks are not affected.
     """
-    _set_availability(ctx, node, "pause", None)
+    from provision.cluster.commands.node import set_availability
+
+    with open_target(ctx) as target:
+        set_availability(target, node, "pause")
 
 
 @command.command("activate")
@@ -125,56 +124,10 @@ def activate(ctx: click.Context, /, node: str) -> None:
 
     Tasks that have moved to other nodes stay there.
     """
-    _set_availability(ctx, node, "active", None)
+    from provision.cluster.commands.node import set_availability
 
-
-def _set_availability(
-    ctx: click.Context, node: str, availability: str, wait: float | None, move_data: bool = False
-) -> None:
-    from provision.cluster.nodes.observe import observe_member
-    from provision.cluster.nodes.planning import plan_availability
-
-    def plan(operation: Operation, name: str, moves: Sequence[Effect]) -> Plan:
-        return plan_availability(observe_member(operation, name), name, availability, wait, moves)
-
-    _change(ctx, node, plan, evacuate=(wait or 0) if move_data else None)
-
-
-def _change(
-    ctx: click.Context,
-    node: str,
-    plan: Callable[[Operation, str, Sequence[Effect]], Plan],
-    *,
-    evacuate: float | None = None,
-    removal: Consent | None = None,
-) -> None:
-    """Run the plan for a node.
-
-    Parameters:
-        evacuate: first move the data off the node, and wait for so many seconds per service.
-        removal: the consent to the node's removal. Other changes ask only on a terminal.
-    """
-    from provision.cluster.steps.operation import Operation
-    from provision.data.commands import evacuation
-
-    def steps(operation: Operation) -> list[Step[Operation]]:
-        target, question = operation.cluster.node(node), ""
-        if removal and operation.cluster.declaration.node(target.name).is_server:
-            question = f"Remove {target.name} from the cluster? The server keeps its software and "
-            question += "its volumes."
-        elif removal:
-            question = f"Remove {target.name}, and destroy its machine?"
-        moves = []
-        if evacuate is not None:
-            moves = evacuation(operation, target, evacuate, removed=bool(removal))
-        actions = plan(operation, target.name, [e for step in moves for e in step.effects()])
-        own = with_approval(actions, question, terminal_only=not removal)
-        if evacuate is None:
-            return own
-        # An interrupted move has to end before another one is planned.
-        return moves + [dataclasses.replace(step, as_repair=False) for step in own]
-
-    change_cluster(ctx, Operation, steps, complete=not removal, consent=removal)
+    with open_target(ctx) as target:
+        set_availability(target, node, "active")
 
 
 @command.command("label")
@@ -194,8 +147,7 @@ def label(
     Other labels are kept. To place a service by label, use the constraint
     `node.labels.KEY==VALUE`. A node that is replaced keeps its labels.
     """
-    from provision.cluster.nodes.observe import observe_member
-    from provision.cluster.nodes.planning import plan_labels
+    from provision.cluster.commands import node as commands
 
     for text in labels:
         if "=" not in text.lstrip("="):
@@ -207,12 +159,8 @@ def label(
             "the label is missing",
             hint="add KEY=VALUE, or run `provision node ls` to see the current labels",
         )
-
-    def plan(operation: Operation, name: str, _: object) -> Plan:
-        new = dict(text.split("=", 1) for text in labels)
-        return plan_labels(observe_member(operation, name), name, new, removed)
-
-    _change(ctx, node, plan)
+    with open_target(ctx) as target:
+        commands.label(target, node, dict(text.split("=", 1) for text in labels), removed)
 
 
 @command.command("promote")
@@ -222,10 +170,10 @@ def label(
 @gated
 def promote(ctx: click.Context, /, node: str) -> None:
     """Make a node a swarm manager and Consul server."""
-    from provision.cluster.nodes.commands import membership_plan
-    from provision.cluster.nodes.planning import Request
+    from provision.cluster.commands import node as commands
 
-    _change(ctx, node, lambda operation, n, _: membership_plan(operation, Request(promoted=[n])))
+    with open_target(ctx) as target:
+        commands.promote(target, node)
 
 
 @command.command("demote")
@@ -239,13 +187,10 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
 
     Refuses if the cluster would lose quorum, even with --force.
     """
-    from provision.cluster.nodes.commands import membership_plan
-    from provision.cluster.nodes.planning import Request
+    from provision.cluster.commands import node as commands
 
-    def plan(operation: Operation, name: str, _: object) -> Plan:
-        return membership_plan(operation, Request(demoted=[name], force_cost=force))
-
-    _change(ctx, node, plan)
+    with open_target(ctx) as target:
+        commands.demote(target, node, force=force)
 
 
 @command.command("remove")
@@ -280,15 +225,13 @@ def remove(
 
     If this command is interrupted, run it again to continue.
     """
-    from provision.cluster.nodes.commands import membership_plan
-    from provision.cluster.nodes.planning import Request
-
-    def plan(operation: Operation, name: str, moves: Sequence[Effect]) -> Plan:
-        request = Request(removed=[name], force=force, force_cost=force, wait=timeout, moves=moves)
-        return membership_plan(operation, request)
+    from provision.cluster.commands import node as commands
+    from provision.data.commands import evacuation
 
     answers = consent(yes=yes, delete_volumes=delete_volumes)
-    _change(ctx, node, plan, evacuate=timeout if move_data else None, removal=answers)
+    moving = evacuation if move_data else None
+    with open_target(ctx) as target:
+        commands.remove(target, node, answers, force=force, wait=timeout, evacuation=moving)
 
 
 @command.command("replace")

@@ -11,13 +11,11 @@ from typing import TYPE_CHECKING
 import click
 
 from provision.cli.context import Settings, common_options, complete_nodes, settings
-from provision.cli.operation import change_cluster, consent, delete_volumes_option, gated
-from provision.cluster.steps.step import Step, with_approval
+from provision.cli.operation import consent, delete_volumes_option, gated, open_target
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
-    from provision.cluster.steps.operation import Operation
 
 
 @click.command("upgrade")
@@ -49,32 +47,20 @@ def command(
     Docker and Consul keep their versions; see `provision swarm upgrade` and `provision consul
     upgrade`. If a node does not come back healthy, fix the cause and run this command again.
     """
-    from provision.cluster.nodes import upgrade
-    from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook
-    from provision.cluster.steps.operation import Operation
-    from provision.cluster.swarm.upgrade import steps_before_plan
+    from provision.cluster.commands.node import OwnPlaybook, upgrade
 
-    approval = consent(yes=yes, delete_volumes=delete_volumes)
-
-    def plan(operation: Operation) -> list[Step[Operation]]:
-        cluster, own = operation.cluster, None
-        names = list(dict.fromkeys(cluster.node(text).name for text in nodes))
-        if playbook:
-            names = _hosts(settings(ctx), cluster, playbook, names)
-            own = RunOwnPlaybook(str(playbook), partial(_play, settings(ctx), cluster, playbook))
-        if settings(ctx).check and (first := steps_before_plan(operation)):
-            return list(first)
-        actions = upgrade.steps(operation, names or cluster.declaration.names, own)
-        if not actions:
-            operation.progress("there are no updates, and no reboot is needed")
-        question = "Upgrade these nodes?" if approval.prompt else ""
-        return with_approval(actions, question)
-
-    change_cluster(ctx, Operation, plan, consent=approval)
+    own = None
+    if playbook:
+        common = settings(ctx)
+        own = OwnPlaybook(
+            playbook, partial(_hosts, common, playbook), partial(_play, common, playbook)
+        )
+    with open_target(ctx) as target:
+        upgrade(target, nodes, own, consent(yes=yes, delete_volumes=delete_volumes))
     click.echo(f"finished {playbook}" if playbook else "the nodes are up to date")
 
 
-def _hosts(common: Settings, cluster: Cluster, file: Path, names: Sequence[str]) -> list[str]:
+def _hosts(common: Settings, file: Path, cluster: Cluster, names: Sequence[str]) -> list[str]:
     """Check a playbook, and return the named nodes, or else all for which it has a play."""
     from provision.cli.ansible_cfg import ansible_settings
     from provision.cli.playbook_reader import PlaybookReader
@@ -94,13 +80,11 @@ def _hosts(common: Settings, cluster: Cluster, file: Path, names: Sequence[str])
     return selected
 
 
-def _play(common: Settings, cluster: Cluster, file: Path, name: str) -> int:
+def _play(common: Settings, file: Path, cluster: Cluster, name: str) -> int:
     from provision.cli import play
     from provision.cli.testing.runners import invoke
-    from provision.cluster.executor.lock import awaiting_children
 
     copy = replace(common)
     copy.workspace = common.workspace
     arguments = ["-i", str(cluster.store.inventory), "--limit", name, "--", str(file)]
-    with awaiting_children():
-        return invoke(copy, play.command, arguments)
+    return invoke(copy, play.command, arguments)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -16,9 +16,9 @@ from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
+    from provision.cluster.commands.change import Target
     from provision.cluster.steps.consent import Consent
     from provision.cluster.steps.operation import Operation
-    from provision.cluster.steps.step import Step
 
     OperationType = TypeVar("OperationType", bound=Operation)
 
@@ -60,62 +60,14 @@ def gated(function: Callable[..., Any]) -> Callable[..., Any]:
     )
 
 
-def change_cluster(
-    ctx: click.Context,
-    kind: type[OperationType],
-    plan: Callable[[Any], Sequence[Step[Any]]],
-    *,
-    complete: bool = True,
-    context: Callable[[OperationType], object] = lambda operation: operation,
-    **rules: Any,
-) -> Any:
-    """Change the nodes of the selected cluster, and return the result of the last step.
-
-    Parameters:
-        kind: the class of the operation, such as ``SwarmOperation``.
-        complete: refuse a cluster if some of its machines do not exist.
-        context: returns what the planner and the steps work on.
-        rules: arguments of ``executor.execute``.
-    """
+@contextmanager
+def open_target(ctx: click.Context) -> Iterator[Target]:
+    """Yield the selected cluster for a command that changes it, and show that one's progress."""
     from provision.cli.console import open_output
-    from provision.cluster.credentials import consul_tls
-    from provision.cluster.executor.execution import Execution, execute
-    from provision.cluster.node_variables import require_readable
-
-    def steps(execution: Execution) -> Sequence[Step[Operation]]:
-        require_readable(execution.cluster)
-        operation = execution.operation(kind, complete=complete)
-        consul_tls.require_key(execution.cluster)
-        if not execution.check:
-            consul_tls.ensure(execution.cluster)
-        execution.context = context(operation)
-        return plan(execution.context)
+    from provision.cluster.commands.change import Target
 
     with open_output(ctx) as output:
-        return execute(
-            settings(ctx).workspace,
-            settings(ctx).cluster,
-            steps,
-            progress=output.progress,
-            subscribers=[output],
-            **rules,
-        )
-
-
-def change_services(
-    ctx: click.Context,
-    plan: Callable[[Cluster], Sequence[Step[Operation]]],
-    *,
-    check: bool = False,
-    consent: Consent | None = None,
-) -> Any:
-    """Run steps that change only services and images, and that lock their stacks themselves."""
-    from provision.cluster.executor.execution import execute_as_guest, guest_operation
-
-    cluster = open_cluster(ctx)
-    steps = plan(cluster)
-    with guest_operation(cluster) as operation:
-        return execute_as_guest(operation, steps, check=check, consent=consent)
+        yield Target(settings(ctx).workspace, settings(ctx).cluster, output)
 
 
 def open_cluster(ctx: click.Context) -> Cluster:

@@ -161,7 +161,7 @@ def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]
 
 def show_whole(name: str, plan: Plan) -> None:
     """Show a plan with its effects, addresses and warnings."""
-    from provision.cluster.executor.approval import RESTART_NOTE
+    from provision.cluster.model.changes import RESTART_NOTE
 
     show(name, plan)
     for effect in plan.effects:

@@ -2,18 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 
 from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import change_cluster, consent, gated
+from provision.cli.operation import consent, gated, open_target
 from provision.cli.output import steps
-from provision.cluster.steps.step import Step, with_approval
-
-if TYPE_CHECKING:
-    from provision.cluster.steps.operation import Operation
 
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -38,14 +32,10 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
 
     Use this when the other servers are permanently lost. Refuses while there is a quorum.
     """
-    from provision.cluster.consul import plans, recover
-    from provision.cluster.steps.operation import ConsulOperation
+    from provision.cluster.commands import recover
 
-    def plan(operation: ConsulOperation) -> list[Step[Operation]]:
-        actions = plans.recovery(recover.observe(operation))
-        return with_approval(actions, "Continue?")
-
-    change_cluster(ctx, ConsulOperation, plan, consent=consent(yes=yes))
+    with open_target(ctx) as target:
+        recover.consul(target, consent(yes=yes))
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -73,15 +63,10 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     Services, networks, configs, secrets, and workers are kept. The previous state is saved in the
     cluster's directory. Other remaining managers leave, and join again with `provision bootstrap`.
     """
-    from provision.cluster.steps.operation import SwarmOperation
-    from provision.cluster.swarm import recover, recovery_plan
+    from provision.cluster.commands import recover
 
-    def plan(operation: SwarmOperation) -> list[Step[Operation]]:
-        name = operation.cluster.node(node).name if node else ""
-        actions = recovery_plan.recovery(recover.observe(operation), name)
-        return with_approval(actions, "Continue?")
-
-    change_cluster(ctx, SwarmOperation, plan, complete=False, consent=consent(yes=yes))
+    with open_target(ctx) as target:
+        recover.swarm(target, node, consent(yes=yes))
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -102,13 +87,8 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     The manager leaves the old swarm. Its outdated copy of the swarm's state and its swarm
     containers are removed. Refuses if it belongs to the recovered swarm, or to an unrelated one.
     """
-    from provision.cluster.steps.operation import SwarmOperation
-    from provision.cluster.swarm import recover, recovery_plan
+    from provision.cluster.commands import recover
 
-    def plan(operation: SwarmOperation) -> list[Step[Operation]]:
-        returned = recover.observe_returned(operation, operation.cluster.node(node))
-        question = f"Discard the swarm state on {node}?"
-        return with_approval(recovery_plan.reset(returned), question)
-
-    change_cluster(ctx, SwarmOperation, plan, complete=False, consent=consent(yes=yes))
+    with open_target(ctx) as target:
+        recover.manager(target, node, consent(yes=yes))
     steps([("provision bootstrap swarm", "join it to the swarm")])

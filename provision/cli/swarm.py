@@ -3,27 +3,26 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
 from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
-    change_cluster,
     consent,
     gated,
     open_cluster,
     open_operation,
+    open_target,
 )
 from provision.cli.output import steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
-from provision.cluster.steps.step import Step, with_approval
 
 if TYPE_CHECKING:
-    from provision.cluster.steps.operation import Operation
+    from provision.cluster.swarm.upgrade import Upgrade
 
 role_argument = click.argument(
     "role", type=click.Choice(["worker", "manager", "both"]), default="both"
@@ -37,17 +36,6 @@ def command() -> None:
 
     `provision node` manages its nodes.
     """
-
-
-def _change(
-    ctx: click.Context, planner: Callable[..., Sequence[Step[Any]]], *request: Any, **rules: Any
-) -> Any:
-    from provision.cluster.steps.operation import SwarmOperation
-
-    def plan(operation: SwarmOperation) -> list[Step[Operation]]:
-        return with_approval(planner(operation, *request), terminal_only=True)
-
-    return change_cluster(ctx, SwarmOperation, plan, **rules)
 
 
 @command.command("tokens")
@@ -91,9 +79,10 @@ def rotate_tokens(ctx: click.Context, /, role: str) -> None:
 
     Nodes that have joined stay in the swarm. `provision swarm tokens --show` prints the new tokens.
     """
-    from provision.cluster.swarm.credential_steps import RotateTokens, plan_update
+    from provision.cluster.commands import swarm
 
-    _change(ctx, plan_update, RotateTokens() if role == "both" else RotateTokens([role]))
+    with open_target(ctx) as target:
+        swarm.rotate_tokens(target, role)
 
 
 @command.command("rotate-ca")
@@ -106,9 +95,10 @@ def rotate_ca(ctx: click.Context, /) -> None:
     Waits until every node has a new certificate. Services are not interrupted. The join tokens
     change as well. Refuses if a node does not respond.
     """
-    from provision.cluster.swarm.credential_steps import plan_authority
+    from provision.cluster.commands import swarm
 
-    _change(ctx, plan_authority)
+    with open_target(ctx) as target:
+        swarm.rotate_authority(target)
 
 
 @command.command("autolock")
@@ -125,9 +115,10 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     Warning: while autolock is on, `provision recover swarm` is impossible, and new backups cannot
     be restored. Take a backup before you turn it on.
     """
-    from provision.cluster.swarm.credential_steps import SetAutolock, plan_update
+    from provision.cluster.commands import swarm
 
-    _change(ctx, plan_update, SetAutolock(state == "on"))
+    with open_target(ctx) as target:
+        swarm.set_autolock(target, enabled=state == "on")
     secrets = open_cluster(ctx).store.secrets
     click.echo(f"autolock is {state}")
     if state == "on":
@@ -145,9 +136,11 @@ def autolock(ctx: click.Context, /, state: str) -> None:
 @gated
 def unlock(ctx: click.Context, /) -> None:
     """Unlock managers that have restarted."""
-    from provision.cluster.swarm.credential_steps import plan_unlock
+    from provision.cluster.commands import swarm
 
-    if not _change(ctx, plan_unlock):
+    with open_target(ctx) as target:
+        was_locked = swarm.unlock(target)
+    if not was_locked:
         click.echo("no manager is locked")
 
 
@@ -162,9 +155,10 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
 
     Old keys are kept, because a manager that is down during the rotation still needs one.
     """
-    from provision.cluster.swarm.credential_steps import plan_key
+    from provision.cluster.commands import swarm
 
-    key = _change(ctx, plan_key, rotate)
+    with open_target(ctx) as target:
+        key = swarm.unlock_key(target, rotate=rotate)
     click.echo(key if show else f"{key[:12]}…")
 
 
@@ -191,28 +185,22 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     If the upgrade of a node fails, fix the cause and run this command again to continue.
     """
     from provision.access.swarm import answering_manager, members
-    from provision.cluster.executor.execution import execute_as_guest
+    from provision.cluster.commands import swarm
     from provision.cluster.steps.operation import SwarmOperation
-    from provision.cluster.swarm.upgrade import available, steps_before_plan, swarm_steps
 
-    header, rows = ("NODE", "ROLE", "DOCKER", "CHANGES"), list[Sequence[str]]()
+    header = ("NODE", "ROLE", "DOCKER", "CHANGES")
+    rows: list[Sequence[str]] = []
 
-    def plan(operation: SwarmOperation) -> Sequence[Step[Any]]:
-        if check and (first := steps_before_plan(operation)):
-            return first
-        upgrades = available(operation)
-        previous, rows[:] = rows[:], [upgrade.row() for upgrade in upgrades]
+    def show(upgrades: Sequence[Upgrade]) -> None:
+        previous = rows[:]
+        rows[:] = [upgrade.row() for upgrade in upgrades]
         if rows != previous and not check:
             table(header, rows)
             click.echo()
-        return swarm_steps(operation, upgrades, keep_backup=not no_backup, force=force)
 
     try:
-        if check and open_cluster(ctx).store.imported.exists():  # Only its home can upgrade it.
-            with open_operation(ctx, SwarmOperation, exclusive=False) as guest:
-                execute_as_guest(guest, plan(guest), check=True)
-        else:
-            _change(ctx, plan, check=check)
+        with open_target(ctx) as target:
+            swarm.upgrade(target, show, check=check, keep_backup=not no_backup, force=force)
     finally:
         if check and rows:
             table(header, rows)
@@ -254,10 +242,11 @@ def backup(
 
     A backup that is taken while autolock is on cannot be restored.
     """
-    from provision.cluster.swarm.backup import plan
+    from provision.cluster.commands import swarm
 
     vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
-    summary = _change(ctx, plan, file, node, vault)
+    with open_target(ctx) as target:
+        summary = swarm.backup(target, file, node, vault)
     for line in summary.lines():
         click.echo(line)
     encryption = "encrypted" if vault else "not encrypted"
@@ -294,18 +283,12 @@ def restore(
 
     Tasks start on the nodes that have their volumes; the command names those that cannot.
     """
-    from provision.cluster.images.steps import CopyImages
-    from provision.cluster.steps.operation import SwarmOperation
+    from provision.cluster.commands import swarm
     from provision.cluster.swarm.backup import read_backup
-    from provision.cluster.swarm.restore import plan_restore
 
     archive = read_backup(
         file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     )
-
-    def plan(operation: SwarmOperation) -> list[Step[Operation]]:
-        actions = plan_restore(operation, archive, operation.cluster.node(node) if node else None)
-        return with_approval([*actions, CopyImages()], "Restore this backup?")
-
-    change_cluster(ctx, SwarmOperation, plan, consent=consent(yes=yes))
+    with open_target(ctx) as target:
+        swarm.restore(target, archive, node, consent(yes=yes))
     steps([("provision verify", "check that the cluster works")])

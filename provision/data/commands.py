@@ -1,8 +1,8 @@
-"""Observe and plan the commands for data, and return their steps for the executor."""
+"""The commands for data. Each observes, plans, and gives its steps to the executor."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -10,9 +10,11 @@ from pathlib import Path
 
 from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
+from provision.cluster.commands.change import Target, change_cluster
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import pins, rejoin
-from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.operation import Operation, SwarmOperation
 from provision.cluster.steps.step import Step, Wrapper, with_approval
 from provision.data import contents, observe
 from provision.data.contents import Backup, Entry, Item, Result
@@ -33,6 +35,58 @@ from provision.terminal import clean
 from provision.threads import ThreadPool
 
 _UNPIN_TIMEOUT = 15.0
+
+
+def take_backup(
+    target: Target,
+    repository: Repository,
+    keep: Mapping[str, int],
+    *,
+    init: bool = False,
+    dump_timeout: int | None = None,
+    show: Callable[[Sequence[Item]], None] = lambda items: None,
+) -> BackupRun:
+    """Back up a cluster, and return the finished run, which lists what has failed.
+
+    Parameters:
+        show: gets the table of what is saved and left out.
+    """
+    runs: list[BackupRun] = []
+
+    def begin(operation: SwarmOperation) -> BackupRun:
+        reporting = replace(repository, progress=operation.progress)
+        runs.append(BackupRun(operation, reporting, dump_timeout=dump_timeout))
+        return runs[-1]
+
+    def steps(backup: BackupRun) -> list[Step[BackupRun]]:
+        planned, items = back_up(backup, keep, init=init)
+        show(items)
+        return planned
+
+    change_cluster(target, SwarmOperation, steps, complete=False, context=begin)
+    return runs[-1]
+
+
+def restore_data(
+    target: Target, repository: Repository, named: str | None, request: Request, consent: Consent
+) -> None:
+    """Restore the data of a service or volume in a running cluster."""
+    steps = partial(restore, repository=repository, named=named, request=request)
+    change_cluster(target, SwarmOperation, steps, complete=False, consent=consent)
+
+
+def change_home(
+    target: Target,
+    service: str,
+    node: str | None,
+    consent: Consent,
+    *,
+    with_data: bool,
+    empty: bool,
+) -> None:
+    """Give a service another home, with its data, with the copy that is there, or empty."""
+    steps = partial(rehoming, service=service, named=node, with_data=with_data, empty=empty)
+    change_cluster(target, SwarmOperation, steps, complete=False, consent=consent)
 
 
 def back_up(

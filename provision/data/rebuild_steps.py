@@ -13,8 +13,8 @@ from typing import Any, ClassVar
 from provision import whole_file
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap.command import bootstrap
+from provision.cluster.commands.consul import restore_in_rebuild
 from provision.cluster.commands.up.snapshot import Snapshot
-from provision.cluster.consul import backup as consul_backup
 from provision.cluster.executor.execution import Execution, OperationType
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.request import ClusterRequest
@@ -212,7 +212,7 @@ class RestoreConsul(Restore):
         operation.settle()
         operation.progress("restoring Consul")
         # On new machines, its repairs and its way back are no news.
-        consul_backup.restore(replace(operation, progress=lambda line: None), file)
+        restore_in_rebuild(replace(operation, progress=lambda line: None), file)
         file.unlink()
 
 

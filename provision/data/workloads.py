@@ -127,7 +127,7 @@ class Workloads:
         These steps are planned only now, because the machines did not exist at the approval.
         """
         are_replicas_pinned = False
-        for step in swarm_restore.plan_restore(operation, archive, manager):
+        for step in swarm_restore.plan(swarm_restore.observe(operation, archive), manager):
             if isinstance(step, PinToData) and are_replicas_pinned:
                 continue
             if isinstance(step, EndRestore):  # It waits for the services, which need their images.

@@ -15,7 +15,7 @@ from provision.cli.plan import show
 from provision.cluster.cluster import Cluster, requested_declaration
 from provision.cluster.commands.drills import choice
 from provision.cluster.commands.drills.leaders import FindLeader
-from provision.cluster.commands.monitoring import plan_installation, prometheus_of
+from provision.cluster.commands.monitoring import prometheus_of
 from provision.cluster.commands.up.changes import Plan, compare
 from provision.cluster.commands.up.observe import observe, with_requirements
 from provision.cluster.commands.up.request import UpRequest
@@ -31,6 +31,7 @@ from provision.cluster.swarm.install import restart_engines
 from provision.errors import MachineError
 from provision.machines.driver import Progress
 from provision.machines.store import ClusterState, ClusterStore
+from provision.old_names.planners import plan_installation
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
 from provision.transport.pool import SessionPool
 

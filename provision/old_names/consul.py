@@ -8,7 +8,7 @@ from pathlib import Path
 
 from provision.access.view import ClusterView, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.consul import backup, plans, rotate
+from provision.cluster.consul import backup, plans
 from provision.cluster.consul.recover import Remains
 from provision.cluster.consul.recover import observe as observe_remains
 from provision.cluster.consul.upgrade import observe as observe_installation
@@ -16,19 +16,20 @@ from provision.cluster.steps.operation import ConsulOperation
 from provision.cluster.swarm import backup as swarm_backup
 from provision.errors import UsageError
 from provision.old_names.gate import run_actions
+from provision.old_names.planners import plan_consul_restore, plan_rotation
 from provision.verify.checks.versions import consul_version
 
 
 def gossip(operation: ConsulOperation) -> None:
-    run_actions(operation, rotate.plan(operation, "gossip"))
+    run_actions(operation, plan_rotation(operation, "gossip"))
 
 
 def tokens(operation: ConsulOperation) -> None:
-    run_actions(operation, rotate.plan(operation, "tokens"))
+    run_actions(operation, plan_rotation(operation, "tokens"))
 
 
 def certs(operation: ConsulOperation, *, authority: bool = False) -> None:
-    run_actions(operation, rotate.plan(operation, "certs", authority=authority))
+    run_actions(operation, plan_rotation(operation, "certs", authority=authority))
 
 
 def upgrade(operation: ConsulOperation, variables: Mapping[str, object]) -> dict[str, str]:
@@ -47,7 +48,7 @@ def new_file(cluster: Cluster) -> Path:
 
 
 def describe(operation: ConsulOperation, file: Path) -> list[str]:
-    steps = backup.plan_restore(operation, file)
+    steps = plan_consul_restore(operation, file)
     return next(list(step.notes) for step in steps if isinstance(step, backup.RestoreSnapshot))
 
 

@@ -15,7 +15,6 @@ from provision.cluster.connections.machine_lookup import ClusterMachine, host_va
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.executor.execution import Execution
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.nodes.commands import membership_plan
 from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.machine_steps import Start
 from provision.cluster.nodes.observe import observe, observe_member
@@ -40,6 +39,7 @@ from provision.data.commands import evacuation
 from provision.errors import UsageError
 from provision.machines.driver import Progress
 from provision.old_names.gate import operation_on, run_actions
+from provision.old_names.planners import membership_plan
 from provision.old_names.steps import FunctionStep, bound, carry_out, function_step
 from provision.runner.events import Subscriber
 from provision.terminal import clean

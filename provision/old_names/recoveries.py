@@ -10,10 +10,10 @@ from provision.access.view import Node
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import backup, recover, recovery_plan, recovery_steps
-from provision.cluster.swarm.restore import plan_restore
 from provision.cluster.swarm.restore_steps import CopyState
 from provision.cluster.swarm.state import Identity, Membership, read_membership
 from provision.old_names.gate import run_actions
+from provision.old_names.planners import plan_restore
 from provision.terminal import clean
 
 

@@ -11,17 +11,16 @@ from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order
-from provision.cluster.swarm import credential_steps
+from provision.cluster.swarm.credential_steps import SetAutolock
 from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.upgrade import (
     PackageChange,
     Upgrade,
     available,
-    machine_steps,
-    swarm_steps,
 )
 from provision.errors import UsageError
 from provision.old_names.gate import run_actions
+from provision.old_names.planners import machine_steps, plan_key, swarm_steps
 from provision.terminal import clean
 from provision.verify.checks import services
 
@@ -81,11 +80,11 @@ def start_stopped(
 
 
 def set_autolock(operation: Operation, enabled: bool) -> None:
-    credential_steps.SetAutolock(enabled).run(operation)
+    SetAutolock(enabled).run(operation)
 
 
 def rotate_key(operation: Operation) -> None:
-    run_actions(operation, credential_steps.plan_key(operation, rotate=True))
+    run_actions(operation, plan_key(operation, rotate=True))
 
 
 def autolock_is_off() -> UsageError:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -10,9 +10,11 @@ from typing import Any
 from provision.agent.docker.registries import login_header, registry_of
 from provision.agent.docker.stack import stack_result
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.change import change_services
 from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.source import ImageSource
 from provision.cluster.model.changes import Effect, Kind, Verb
+from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep
 from provision.compose.stack import Stack
@@ -96,6 +98,15 @@ def roll_back(
         progress,
     )
     return rollback.choose(plan.snapshot, number)
+
+
+def remove_stacks(
+    cluster: Cluster, names: Sequence[str], progress: Progress, consent: Consent, *, check: bool
+) -> None:
+    """Remove stacks, after one question for all of them."""
+    question = f"Remove {', '.join(names)}?"
+    steps = [RemoveStack(name, progress, question=question) for name in names]
+    change_services(cluster, steps, check=check, consent=consent)
 
 
 def remove_stack(cluster: Cluster, name: str, progress: Progress, *, check: bool = False) -> bool:

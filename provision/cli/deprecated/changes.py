@@ -6,10 +6,8 @@ Unlike Docker's client, these commands have a time limit, and send no update tha
 from __future__ import annotations
 
 import copy
-import secrets
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
@@ -19,18 +17,14 @@ from provision.agent.docker.convergence import Watch
 from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import mode_of, with_digest
-from provision.agent.docker.swarm import update_object
 from provision.agent.task import ModuleFailed
 from provision.cli import context
 from provision.cli.deploy import waiting_options
 from provision.cli.deprecated.alias import alias, find_service, manager
 from provision.cli.deprecated.update_options import apply_settings, setting_options
-from provision.cli.operation import change_services, gated, open_cluster
+from provision.cli.operation import gated, open_cluster
 from provision.cli.output import progress
-from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Step
+from provision.cluster.commands.service import ChangeService, apply, locked_manager
 from provision.errors import TaskFailed, UsageError
 from provision.terminal import clean
 
@@ -40,58 +34,17 @@ Spec = dict[str, Any]
 @contextmanager
 def _locked_manager() -> Iterator[Engine]:
     """Connect to a manager, and keep commands that change nodes out."""
-    from provision.cluster.connections.engines import engine_errors
-    from provision.cluster.executor.lock import stack_locked
-
     ctx = click.get_current_context()
     if context.settings(ctx).check:
         with manager() as engine:
             yield engine
         return
-    # These commands may overlap each other, so each locks a name of its own.
-    lock = stack_locked(open_cluster(ctx), secrets.token_hex(8), partial(progress, ""))
-    with lock as (_, engine), engine_errors():
+    with locked_manager(open_cluster(ctx), partial(progress, "")) as engine:
         yield engine
 
 
-def _execute(steps: Sequence[Step[Operation]]) -> None:
-    # Scripts read the output of these commands, so only a dry run prints the effects.
-    change_services(click.get_current_context(), lambda _: steps, consent=Consent())
-
-
-@dataclass(frozen=True)
-class _Change(Step[Operation]):
-    """Update a service, or remove it if ``change`` is None."""
-
-    engine: Engine
-    service: Mapping[str, Any]
-    change: Callable[[Spec], Spec] | None
-    report: str = ""
-    query: Mapping[str, str] | None = None
-    headers: dict[str, str] | None = field(default=None, repr=False)
-
-    def describe(self) -> str:
-        return f"{'update' if self.change else 'remove'} service {self.service['Spec']['Name']}"
-
-    def effects(self) -> list[Effect]:
-        return [
-            Effect(
-                Verb.CHANGE if self.change else Verb.DELETE,
-                Kind.SERVICE,
-                self.service["Spec"]["Name"],
-            )
-        ]
-
-    def run(self, _: Operation, /) -> None:
-        engine = self.engine
-        path, change = f"/services/{self.service['ID']}", self.change
-        if change is None:
-            engine.delete(path)
-        else:
-            query = {"registryAuthFrom": "spec", **(self.query or {})}
-            update_object(engine, path, lambda row: change(row["Spec"]), query, self.headers)
-        if self.report:
-            click.echo(self.report)
+def _execute(changes: Sequence[ChangeService]) -> None:
+    apply(open_cluster(click.get_current_context()), changes)
 
 
 @alias("provision service scale")
@@ -116,9 +69,9 @@ def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
             if current == replicas[name]:
                 click.echo(f"{name}: {current} tasks already")
                 continue
-            report = f"{name}: from {current} to {replicas[name]} tasks"
+            report = partial(click.echo, f"{name}: from {current} to {replicas[name]} tasks")
             changed.append(
-                _Change(engine, service, partial(_with_replicas, replicas[name]), report)
+                ChangeService(engine, service, partial(_with_replicas, replicas[name]), report)
             )
         _execute(changed)
         if changed and not detach:
@@ -188,7 +141,7 @@ def update(
         if spec == service["Spec"]:
             click.echo(f"{name}: nothing to change")
             return
-        _execute([_Change(engine, service, change, headers=credentials(spec))])
+        _execute([ChangeService(engine, service, change, headers=credentials(spec))])
         if not detach:
             _wait(engine, [service], timeout)
     click.echo(f"{name}: updated")
@@ -221,7 +174,10 @@ def rm(names: tuple[str, ...]) -> None:
     """Remove services, if all of them exist."""
     with _locked_manager() as engine:
         removals = [
-            _Change(engine, find_service(engine, name), None, f"{name}: removed") for name in names
+            ChangeService(
+                engine, find_service(engine, name), None, partial(click.echo, f"{name}: removed")
+            )
+            for name in names
         ]
         _execute(list({removal.service["ID"]: removal for removal in removals}.values()))
 
@@ -231,7 +187,7 @@ def _roll_back(name: str, *, detach: bool, timeout: float) -> None:
         service = find_service(engine, name)
         if not service.get("PreviousSpec"):
             raise UsageError(f"service {name} cannot be rolled back, because it was never updated")
-        _execute([_Change(engine, service, dict, query={"rollback": "previous"})])
+        _execute([ChangeService(engine, service, dict, query={"rollback": "previous"})])
         if not detach:
             _wait(engine, [service], timeout, rolling_back=True)
     click.echo(f"{name}: {'rolling back' if detach else 'rolled back'}")

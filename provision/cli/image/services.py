@@ -5,10 +5,7 @@ from __future__ import annotations
 import shlex
 import tempfile
 from collections.abc import Sequence
-from contextlib import nullcontext
-from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -18,9 +15,6 @@ from provision.cli.output import progress, steps
 from provision.cli.shape_options import pairs
 from provision.errors import UsageError
 from provision.terminal import clean
-
-if TYPE_CHECKING:
-    from provision.cluster.steps.operation import Operation
 
 
 @click.command("push")
@@ -62,13 +56,10 @@ def push(
     service update --force SERVICE`.
     """
     from provision.cluster.cluster import Cluster
-    from provision.cluster.executor.execution import execute_as_guest, guest_operation
-    from provision.cluster.executor.lock import nodes_locked
-    from provision.cluster.images.push import Pushed, nodes_of
+    from provision.cluster.commands.push import push_images
+    from provision.cluster.images.push import Pushed
     from provision.cluster.images.registry import registry_of
-    from provision.cluster.images.source import ImageSource, image_sources
-    from provision.cluster.images.steps import PushImages
-    from provision.cluster.steps.step import Step
+    from provision.cluster.images.source import ImageSource
     from provision.stacks.pushed_builds import record_push
 
     if to_registry and (force or pattern != "all"):
@@ -100,20 +91,16 @@ def push(
             # Scripts read the summary from the last line of the standard output.
             click.echo(clean(note), err=True)
 
-    cluster = open_cluster(ctx)
-    target_in = registry_of if to_registry else partial(nodes_of, pattern=pattern)
-
-    def plan(cluster: Cluster) -> list[Step[Operation]]:
-        target, sources = target_in(cluster), image_sources(cluster, images)
-        return [
-            PushImages(s, target, force, progress, partial(report, cluster, s)) for s in sources
-        ]
-
-    pushes = plan(cluster)  # Refuse bad input before any wait.
-    with nullcontext(cluster) if check else nodes_locked(cluster, partial(progress, "")) as current:
-        steps = pushes if current is cluster else plan(current)
-        with guest_operation(current) as operation:
-            execute_as_guest(operation, steps, check=check)
+    push_images(
+        open_cluster(ctx),
+        images,
+        progress,
+        report,
+        pattern=pattern,
+        to_registry=to_registry,
+        force=force,
+        check=check,
+    )
     return exit_code
 
 

@@ -70,7 +70,7 @@ def down(
     consent = Consent(accept is None, True, prompt=accept, show_effect=show)
     machines: list[Machine] = []
 
-    def plan(execution: Execution) -> list[Step[Any]]:
+    def steps(execution: Execution) -> list[Step[Any]]:
         store, end = execution.store, Effect(Verb.DELETE, Kind.CLUSTER, name)
         if store.imported.exists():
             question = f"Forget the imported cluster '{name}'?"
@@ -109,7 +109,7 @@ def down(
         ]
 
     with unlinked(store):
-        execute(workspace, name, plan, consent=consent, progress=progress)
+        execute(workspace, name, steps, consent=consent, progress=progress)
     for machine in machines:
         if machine.driver != "static" and not forget:
             progress(machine.name, "removed")

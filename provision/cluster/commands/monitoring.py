@@ -10,6 +10,7 @@ from pathlib import Path
 from provision.access.swarm import answering_manager
 from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.change import Target, change_cluster
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.nodes.data import last_backup
@@ -17,6 +18,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.survey import docker
 from provision.cluster.survey.look import look
+from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import expected_restarts
 from provision.cluster.swarm.restart_steps import ConfigureEngines
 from provision.errors import MachineError, UsageError
@@ -65,8 +67,8 @@ class MonitoringStatus:
         return all(error == "" for error in errors) and not faults
 
 
-def plan_installation(operation: Operation, node: str | None) -> list[Step[Operation]]:
-    """Return the steps that install exporters on all nodes and Prometheus on one of them.
+def install_prometheus(target: Target, node: str | None) -> Node:
+    """Install exporters on all nodes and Prometheus on one of them, and return that one.
 
     The choice is saved, so that `up` and `bootstrap` keep it. Run the command again to add new
     nodes and to remove old ones.
@@ -74,6 +76,28 @@ def plan_installation(operation: Operation, node: str | None) -> list[Step[Opera
     Parameters:
         node: the name or number of the node for Prometheus. The default is the current one, or the
             first manager.
+    """
+    host: Node = change_cluster(target, Operation, lambda operation: plan(observe(operation, node)))
+    return host
+
+
+@dataclass(frozen=True, slots=True)
+class Snapshot:
+    """A cluster before the installation.
+
+    Parameters:
+        host: the node that gets Prometheus.
+        previous: the name of the node that has it, or "".
+    """
+
+    host: Node
+    previous: str
+    has_consul: bool
+    survey: Survey
+
+
+def observe(operation: Operation, node: str | None) -> Snapshot:
+    """Find the node for Prometheus, and the Engines whose settings change.
 
     Raises:
         UsageError: the node does not exist, or Docker's settings conflict with its metrics.
@@ -88,13 +112,16 @@ def plan_installation(operation: Operation, node: str | None) -> list[Step[Opera
     survey = look(monitored, operation.sessions, parts=expected_restarts.PARTS)
     if any(answer.docker.get("conflicts") for answer in survey.nodes.values()):
         docker.refuse(monitored, survey)
-    previous = _read_variables(cluster.store).get("monitoring_host")
-    expected = expected_restarts.restarts(survey, everywhere=not previous)
+    previous = str(_read_variables(cluster.store).get("monitoring_host") or "")
+    return Snapshot(host, previous, has_consul, survey)
+
+
+def plan(snapshot: Snapshot) -> list[Step[Operation]]:
+    host, previous = snapshot.host, snapshot.previous
+    expected = expected_restarts.restarts(snapshot.survey, everywhere=not previous)
     if previous and previous != host.name:
-        expected += [
-            Effect(Verb.STOP, Kind.PROGRAM, "Prometheus", str(previous), "its metrics stay")
-        ]
-    variables = {} if has_consul else {"monitoring_hosts": "all"}
+        expected.append(Effect(Verb.STOP, Kind.PROGRAM, "Prometheus", previous, "its metrics stay"))
+    variables = {} if snapshot.has_consul else {"monitoring_hosts": "all"}
     configuration = ConfigureEngines("monitoring", expected=expected, variables=variables)
     steps = [Declare(host), configuration, AwaitMetrics(host)]
     return [replace(step, terminal_only=True, as_repair=False) for step in steps]

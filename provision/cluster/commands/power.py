@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -75,7 +75,7 @@ def stop(
     """
     output = output or CommandOutput()
 
-    def plan(execution: Execution) -> list[Step[Operation] | Phase]:
+    def steps(execution: Execution) -> list[Step[Operation] | Phase]:
         _refuse_servers(execution.cluster)
         off = (MachineState.STOPPED, MachineState.ABSENT)
         names = [
@@ -87,7 +87,7 @@ def stop(
         return [*pinning, Phase("Machines", [stop], f"{len(names)} stopped")]
 
     return (
-        execute(workspace, name, plan, consent=consent, progress=output.progress, output=output)
+        execute(workspace, name, steps, consent=consent, progress=output.progress, output=output)
         or []
     )
 
@@ -112,26 +112,36 @@ def start(
     """
     output = output or CommandOutput()
 
-    def plan(execution: Execution) -> list[Step[Operation] | Phase]:
-        cluster = execution.cluster
-        cluster.require_machines()
-        states = _states(cluster)
-        if lost := [machine for machine, state in states.items() if state is MachineState.ABSENT]:
-            raise UsageError(
-                f"these machines of cluster '{name}' no longer exist: {grouping.names(lost)}",
-                hint="run `provision up` to create them and to start the others",
-            )
-        stopped = {n: f"its machine is {s}" for n, s in states.items() if s != MachineState.RUNNING}
-        owner.refuse(cluster, look(cluster, execution.sessions, parts=["owner"], skip=stopped))
-        counts = {"started": len(stopped), "running": len(states) - len(stopped)}
-        result = ", ".join(f"{count} {text}" for text, count in counts.items() if count)
-        return [
-            Phase("Machines", [Start(list(stopped))], result),
-            AwaitCluster(list(stopped), timeout),
-        ]
+    def steps(execution: Execution) -> list[Step[Operation] | Phase]:
+        return _plan_start(_observe_start(execution), timeout)
 
-    started: Started = execute(workspace, name, plan, progress=output.progress, output=output)
+    started: Started = execute(workspace, name, steps, progress=output.progress, output=output)
     return started
+
+
+def _observe_start(execution: Execution) -> Mapping[str, MachineState]:
+    """Return the state of each machine. Raises UsageError if one is lost or has another owner."""
+    cluster = execution.cluster
+    cluster.require_machines()
+    states = _states(cluster)
+    if lost := [machine for machine, state in states.items() if state is MachineState.ABSENT]:
+        raise UsageError(
+            f"these machines of cluster '{execution.store.name}' no longer exist: "
+            f"{grouping.names(lost)}",
+            hint="run `provision up` to create them and to start the others",
+        )
+    stopped = {n: f"its machine is {s}" for n, s in states.items() if s != MachineState.RUNNING}
+    owner.refuse(cluster, look(cluster, execution.sessions, parts=["owner"], skip=stopped))
+    return states
+
+
+def _plan_start(
+    states: Mapping[str, MachineState], timeout: float
+) -> list[Step[Operation] | Phase]:
+    stopped = [name for name, state in states.items() if state != MachineState.RUNNING]
+    counts = {"started": len(stopped), "running": len(states) - len(stopped)}
+    result = ", ".join(f"{count} {text}" for text, count in counts.items() if count)
+    return [Phase("Machines", [Start(stopped)], result), AwaitCluster(stopped, timeout)]
 
 
 @dataclass(frozen=True)

@@ -91,7 +91,7 @@ def run(
         MachineError: no manager answers, the image could not be copied, or the playbook failed.
     """
 
-    def plan(execution: Execution) -> list[Step[Operation]]:
+    def steps(execution: Execution) -> list[Step[Operation]]:
         registry = _declare(execution.cluster, node, host, port, image)
         answering_manager(execution.operation(Operation).view)  # The registry needs a swarm.
         if reason := _why_not_packed(execution.cluster, registry):
@@ -99,19 +99,23 @@ def run(
             registry = replace(registry, image=OFFICIAL_IMAGE)
         has_run = variables_file(execution.store).exists()
         old = registry_of(execution.cluster) if has_run else registry
-        effect = Effect(Verb.RESTART, Kind.SERVICE, "registry", old.node)
-        if old.node != registry.node:
-            effect = Effect(Verb.MOVE, Kind.SERVICE, "registry", old.node, "without its images")
-        start = RunPlaybook(
-            "registry",
-            f"run the registry {registry.address} on {registry.node}",
-            expected=[effect] if old != registry else [],
-            hint="run `provision docker service logs registry` to see the registry's output",
-        )
-        return [_Prepare(registry, progress), start]
+        return _plan(old, registry, progress)
 
-    execute(workspace, name, plan, progress=progress, subscribers=subscribers)
+    execute(workspace, name, steps, progress=progress, subscribers=subscribers)
     return registry_of(Cluster.open(workspace, name))
+
+
+def _plan(old: Registry, registry: Registry, progress: LineProgress) -> list[Step[Operation]]:
+    effect = Effect(Verb.RESTART, Kind.SERVICE, "registry", old.node)
+    if old.node != registry.node:
+        effect = Effect(Verb.MOVE, Kind.SERVICE, "registry", old.node, "without its images")
+    start = RunPlaybook(
+        "registry",
+        f"run the registry {registry.address} on {registry.node}",
+        expected=[effect] if old != registry else [],
+        hint="run `provision docker service logs registry` to see the registry's output",
+    )
+    return [_Prepare(registry, progress), start]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,5 +1,5 @@
 """Operate a cluster's Consul: access, backups, rotation of secrets, upgrades and recovery.
 
-``departure`` removes a node from Consul when it leaves the cluster. The other modules implement the
-commands.
+``departure`` removes a node from Consul when it leaves the cluster. ``plans`` decides from what the
+other modules observe, and returns their steps.
 """

@@ -17,10 +17,9 @@ from provision.access.view import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.consul.access import FIND_PROGRAM, find
-from provision.cluster.consul.reconcile import Reconcile, record_issuer, restarts
+from provision.cluster.consul.reconcile import record_issuer
 from provision.cluster.consul.snapshot import origin_of
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.survey.leaders import consul_leader
@@ -98,41 +97,41 @@ def inspect(cluster: Cluster, file: Path, server: Node | None = None) -> str:
     return _run(cluster, server or find(cluster, None), _INSPECT_SCRIPT, content).decode()
 
 
-def plan_restore(
-    operation: ConsulOperation, file: Path, *, with_origin: bool = True
-) -> list[Step[Operation]]:
-    """Save Consul's state in the cluster's directory, then replace it with that of a snapshot.
+@dataclass(frozen=True, slots=True)
+class Restorable:
+    """A healthy Consul, and a complete snapshot for it.
 
-    If the snapshot is from another cluster, this cluster's tokens are added to it, and this
-    cluster's agents replace those in its catalog.
+    Parameters:
+        server: gets the snapshot.
+        summary: describes the snapshot for the user.
+    """
+
+    file: Path
+    summary: Sequence[str]
+    server: Node
+    nodes: Sequence[Node]
+    has_acls: bool
+
+
+def observe_restore(
+    operation: ConsulOperation, file: Path, *, with_origin: bool = True
+) -> Restorable:
+    """Inspect a snapshot, and the Consul whose state it is to replace.
 
     Raises:
         UsageError: the file cannot be read.
         MachineError: the file is not a complete snapshot, or Consul is not healthy.
     """
-    cluster, view, origin = operation.cluster, operation.view, with_origin and origin_of(file)
-    server, lines = find(cluster, None), inspect(cluster, file).strip().splitlines()
+    cluster, view = operation.cluster, operation.view
+    origin = origin_of(file) if with_origin else None
+    server = find(cluster, None)
+    summary = inspect(cluster, file).strip().splitlines()
     operation.require([consul.leader, consul.autopilot])
     if origin:
         path, action = "/v1/operator/raft/configuration", "list Consul's raft peers"
         peers = consul_api.json(view, server, path, action=action)["Servers"]
-        lines += origin.lines(cluster.name, [peer["ID"] for peer in peers])
-    tokens = RunPlaybook("consul_tokens", "add this cluster's other tokens")
-    outdated = restarts(view.nodes, "if its settings or tokens differ")
-    return [
-        SaveSnapshot("restored"),
-        RestoreSnapshot(server, file, notes=lines),
-        *([AddManagementToken(server), tokens] if cluster.consul else []),
-        Reconcile(server, view.nodes),
-        RunPlaybook("consul", "configure the agents", expected=outdated),
-        AwaitHealthy("consul"),
-    ]
-
-
-def restore(operation: ConsulOperation, file: Path) -> None:
-    """Run the steps as part of a rebuild, whose machines did not exist when it was approved."""
-    for step in plan_restore(operation, file, with_origin=False):
-        step.run(operation)
+        summary += origin.lines(cluster.name, [peer["ID"] for peer in peers])
+    return Restorable(file, summary, server, view.nodes, has_acls=bool(cluster.consul))
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,15 +1,21 @@
-"""Plan `recover consul` and `consul upgrade`. Nothing here reaches a node."""
+"""Plan the commands for Consul. Nothing here reaches a node."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from provision.cluster.consul.backup import SaveSnapshot
-from provision.cluster.consul.reconcile import Reconcile
+from provision.cluster.consul import rotate
+from provision.cluster.consul.backup import (
+    AddManagementToken,
+    Restorable,
+    RestoreSnapshot,
+    SaveSnapshot,
+)
+from provision.cluster.consul.reconcile import Reconcile, restarts
 from provision.cluster.consul.recover import Remains, ReplacePeers
 from provision.cluster.consul.upgrade import Installation, RecordVersions, UpgradeAgent
 from provision.cluster.model.upgrade_path import numbers, require_supported
-from provision.cluster.steps.common import AwaitHealthy
+from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.errors import UsageError
@@ -79,3 +85,48 @@ def upgrade(installed: Installation, variables: Mapping[str, object]) -> list[St
         AwaitHealthy("consul"),
         RecordVersions(),
     ]
+
+
+def restore(snapshot: Restorable) -> list[Step[Operation]]:
+    """Save Consul's state in the cluster's directory, then replace it with that of a snapshot.
+
+    If the snapshot is from another cluster, this cluster's tokens are added to it, and this
+    cluster's agents replace those in its catalog.
+    """
+    server = snapshot.server
+    tokens = RunPlaybook("consul_tokens", "add this cluster's other tokens")
+    outdated = restarts(snapshot.nodes, "if its settings or tokens differ")
+    return [
+        SaveSnapshot("restored"),
+        RestoreSnapshot(server, snapshot.file, notes=snapshot.summary),
+        *([AddManagementToken(server), tokens] if snapshot.has_acls else []),
+        Reconcile(server, snapshot.nodes),
+        RunPlaybook("consul", "configure the agents", expected=outdated),
+        AwaitHealthy("consul"),
+    ]
+
+
+def rotation(
+    snapshot: rotate.Rotatable, secret: str, *, authority: bool = False
+) -> list[Step[Operation]]:
+    """Replace ``gossip``, ``tokens`` or ``certs``, and with ``authority`` also their issuer.
+
+    Raises:
+        UsageError: Consul has no TLS and ACLs in this cluster.
+    """
+    effects = restarts(snapshot.nodes, "one at a time, if its settings change")
+    apply = RunPlaybook("consul", "configure the agents", expected=effects)
+    healthy = AwaitHealthy("consul")
+    if secret == "gossip":
+        return [rotate.AddGossipKey(), apply, rotate.RemoveOldGossipKeys(), healthy]
+    if not snapshot.is_secured:
+        feature, secrets = ("ACLs", "tokens") if secret == "tokens" else ("TLS", "certificates")
+        raise UsageError(f"this cluster's Consul has no {feature}, so there are no {secrets}")
+    issue = rotate.IssueCertificates()
+    repair: list[Step[Operation]] = [issue, apply, healthy] if snapshot.has_bad_certificates else []
+    if not authority:
+        renew = rotate.IssueCertificates(renew=True)
+        change = rotate.CreateTokens() if secret == "tokens" else renew
+        return [*repair, change, apply, healthy]
+    trust, sign, distrust, end = map(rotate.ChangeAuthority, rotate.Phase)
+    return [*repair, trust, apply, sign, issue, apply, distrust, apply, end, healthy]

@@ -5,19 +5,18 @@ The old secrets stay valid until all nodes have the new ones.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any
 
 from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, new_secret
-from provision.cluster.consul.reconcile import restarts
 from provision.cluster.credentials import certificates as x509
 from provision.cluster.credentials import consul_tls
-from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
 from provision.cluster.steps.step import Step
-from provision.errors import MachineError, UsageError
+from provision.errors import MachineError
 from provision.verify.checks import consul, consul_api, consul_security
 from provision.waiting import attempts
 
@@ -25,37 +24,33 @@ _ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 """The token of anonymous requests. It cannot be removed."""
 
 
-def plan(
-    operation: ConsulOperation, secret: str, *, authority: bool = False
-) -> list[Step[Operation]]:
-    """Replace ``gossip``, ``tokens`` or ``certs``, and with ``authority`` also their issuer.
+@dataclass(frozen=True, slots=True)
+class Rotatable:
+    """Consul before one of its secrets is replaced.
 
-    Raises:
-        UsageError: Consul has no TLS and ACLs in this cluster.
-        MachineError: Consul is not healthy.
+    Parameters:
+        is_secured: whether it has TLS and ACLs.
+        has_bad_certificates: whether they keep it from being healthy.
     """
-    view, healthy = operation.view, AwaitHealthy("consul")
-    effects = restarts(view.nodes, "one at a time, if its settings change")
-    apply = RunPlaybook("consul", "configure the agents", expected=effects)
+
+    nodes: Sequence[Node]
+    is_secured: bool
+    has_bad_certificates: bool = False
+
+
+def observe(operation: ConsulOperation, secret: str) -> Rotatable:
+    """Look at what ``gossip``, ``tokens`` or ``certs`` needs. Raises MachineError if unhealthy."""
+    view = operation.view
+    is_secured = view.consul is not None
     if secret == "gossip":
         # A node that does not answer would not get the new key, and could not join again.
         operation.require([consul.leader, consul.members])
-        return [AddGossipKey(), apply, RemoveOldGossipKeys(), healthy]
-    if view.consul is None:
-        feature, secrets = ("ACLs", "tokens") if secret == "tokens" else ("TLS", "certificates")
-        raise UsageError(f"this cluster's Consul has no {feature}, so there are no {secrets}")
-    expiring = (consul_security.https, consul_security.authority) if secret == "certs" else ()
-    steps: list[Step[Operation]] = []
-    if any(finding.is_final for check in expiring for finding in check.findings(view)):
-        # Consul cannot be healthy with these certificates.
-        steps += [IssueCertificates(), apply, healthy]
-    else:
+    elif is_secured:
+        expiring = (consul_security.https, consul_security.authority) if secret == "certs" else ()
+        if any(finding.is_final for check in expiring for finding in check.findings(view)):
+            return Rotatable(view.nodes, is_secured, has_bad_certificates=True)
         operation.require(operation.checks())
-    if not authority:
-        change = CreateTokens() if secret == "tokens" else IssueCertificates(renew=True)
-        return [*steps, change, apply, healthy]
-    trust, sign, distrust, end = map(ChangeAuthority, Phase)
-    return [*steps, trust, apply, sign, IssueCertificates(), apply, distrust, apply, end, healthy]
+    return Rotatable(view.nodes, is_secured)
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,16 +148,8 @@ class ChangeAuthority(Step[Operation]):
                 operation.progress("no node trusts the old authority anymore")
 
 
-def every_secret(operation: ConsulOperation) -> None:
-    """Replace all secrets of Consul that a person with access to the cluster has seen.
-
-    Tokens that provision did not create stay valid, because programs may use them. The output lists
-    them.
-    """
-    # Replace the certificates first: without a valid one, the old management token is useless.
-    for secret in ("certs", "tokens", "gossip"):
-        for step in plan(operation, secret, authority=secret == "certs"):
-            step.run(operation)
+def report_other_tokens(operation: Operation) -> None:
+    """List the tokens that provision did not create, and that a rotation leaves valid."""
     acl_tokens = consul_api.json(
         operation.view, operation.view.servers[0], "/v1/acl/tokens", action="list the ACL tokens"
     )

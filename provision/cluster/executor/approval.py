@@ -6,13 +6,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from provision.cluster.model.changes import Effect, Verb
+from provision.cluster.model.changes import RESTART_NOTE, Effect, Verb
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import CheckableStep, Context, Step
 from provision.errors import UsageError
 from provision.terminal import clean
-
-RESTART_NOTE = "note: a restart of Docker also starts services that stopped with their node"
 
 
 def describe(

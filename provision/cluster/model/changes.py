@@ -103,3 +103,6 @@ class Effect:
 
 
 _FUTURE = {Verb.DELETE: "be deleted", Verb.REPLACE: "be replaced", Verb.KEEP: "be kept"}
+
+
+RESTART_NOTE = "note: a restart of Docker also starts services that stopped with their node"

@@ -68,17 +68,22 @@ class SaveState(Step[Operation]):
         return about
 
 
-def plan(
-    operation: Operation, file: Path, name: str | None, vault: Vault | None
-) -> list[SaveState]:
+@dataclass(frozen=True, slots=True)
+class Source:
+    """The manager to copy from, and whether the file for the backup exists already."""
+
+    manager: str
+    has_file: bool
+
+
+def observe(operation: Operation, file: Path, name: str | None) -> Source:
     """Choose the manager, and raise the errors of ``save`` that are known in advance."""
     try:
         tempfile.TemporaryFile(dir=next(filter(Path.exists, file.absolute().parents))).close()
     except OSError as error:
         raise UsageError(f"cannot write {file}: {error.strerror}") from error
     node = operation.cluster.node(name) if name else _choose_manager(operation, _members(operation))
-    notes = [f"note: this replaces {file}"] if file.is_file() else []
-    return [SaveState(_collect_metadata(operation, node, ()).host, file, vault, notes=notes)]
+    return Source(_collect_metadata(operation, node, ()).host, file.is_file())
 
 
 def save(

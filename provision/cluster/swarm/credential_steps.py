@@ -1,17 +1,16 @@
-"""The steps and planners of the commands for the swarm's tokens, authority and unlock key."""
+"""Observations and steps of the commands for the swarm's tokens, authority and unlock key."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from provision.access.swarm import answering_manager
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
+from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import autolock, credentials
 from provision.cluster.swarm.drain import look_at
-from provision.cluster.swarm.restart_steps import UnlockManagers, effects_of
-from provision.errors import UsageError
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,33 +74,22 @@ class SaveUnlockKey(Step[Operation]):
         return autolock.save_key(operation)
 
 
-def plan_update(operation: Operation, step: Step[Operation]) -> list[Step[Operation]]:
-    """Plan a change of the swarm's settings. Raises NoAnswer if there is no quorum."""
-    credentials.swarm_settings(operation.view, answering_manager(operation.view))
-    return [step]
+@dataclass(frozen=True, slots=True)
+class Unlockable:
+    """The managers that have lost their networks, each with the survey of what runs on it."""
+
+    without_networks: Mapping[str, Survey]
 
 
-def plan_authority(operation: Operation) -> list[RotateAuthority]:
-    """Plan a rotation. Raises MachineError if a node could not get a new certificate."""
-    credentials.require_rotatable(operation)
-    return [RotateAuthority()]
-
-
-def plan_key(operation: Operation, rotate: bool) -> list[SaveUnlockKey]:
-    """Plan to save the key. Managers that are down during a rotation still need the old one."""
-    if autolock.read_key(operation) is None:
-        raise UsageError(
-            "there is no unlock key, because autolock is off",
-            hint="run `provision swarm autolock on` to switch it on",
-        )
-    return [SaveUnlockKey(), SaveUnlockKey(rotate=True)] if rotate else [SaveUnlockKey()]
-
-
-def plan_unlock(operation: Operation) -> list[UnlockManagers]:
-    """Plan to unlock managers. Raises UsageError if nobody has the key."""
+def observe_unlock(operation: Operation) -> Unlockable:
+    """Find the managers whose Docker has to restart. Raises UsageError if nobody has the key."""
     view = operation.view
     if "locked" in autolock.states(view).values():
         autolock.keys(operation, save=False)
     names = [node.name for node in view.managers if autolock.has_lost_networks(view, node)]
-    effects = [e for name in names for e in effects_of(look_at(operation, [name]), name)]
-    return [UnlockManagers(expected=effects)]
+    return Unlockable({name: look_at(operation, [name]) for name in names})
+
+
+def require_quorum(operation: Operation) -> None:
+    """Raise NoAnswer if the swarm's settings cannot be changed."""
+    credentials.swarm_settings(operation.view, answering_manager(operation.view))

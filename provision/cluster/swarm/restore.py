@@ -5,21 +5,38 @@ https://docs.docker.com/engine/swarm/admin_guide/#restore-from-a-backup
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
 from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.survey.look import look
+from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import backup, recovery_plan
 from provision.cluster.swarm.restore_steps import digest
-from provision.cluster.swarm.state import read_membership
+from provision.cluster.swarm.state import Membership, read_membership
 from provision.errors import MachineError
 
 
-def plan_restore(
-    operation: Operation, content: bytes, node: Node | None = None
-) -> list[Step[Operation]]:
-    """Observe the nodes, and return the steps of ``recovery_plan.restore``.
+@dataclass(frozen=True, slots=True)
+class Snapshot:
+    """A backup, and the nodes that are to get it.
+
+    Parameters:
+        is_begun: whether a restore of this very backup was interrupted.
+    """
+
+    content: bytes = field(repr=False)
+    about: backup.About
+    nodes: Sequence[Membership]
+    survey: Survey
+    is_begun: bool
+
+
+def observe(operation: Operation, content: bytes) -> Snapshot:
+    """Verify a backup, and read which swarm each node is in.
 
     Raises:
         MachineError: the backup is damaged, or a node does not answer.
@@ -35,5 +52,17 @@ def plan_restore(
             ) from error
     survey = look(operation.cluster, operation.sessions, parts=["engine"])
     is_begun = journal.RESTORE.read(operation.cluster.store).strip() == digest(content)
-    name = node.name if node else ""
-    return recovery_plan.restore(nodes, survey, about, content, name, is_begun=is_begun)
+    return Snapshot(content, about, nodes, survey, is_begun)
+
+
+def plan(snapshot: Snapshot, manager: Node | None = None) -> list[Step[Operation]]:
+    """Return the steps of ``recovery_plan.restore``."""
+    name = manager.name if manager else ""
+    return recovery_plan.restore(
+        snapshot.nodes,
+        snapshot.survey,
+        snapshot.about,
+        snapshot.content,
+        name,
+        is_begun=snapshot.is_begun,
+    )

@@ -10,7 +10,7 @@ with this node, even from another machine. Nodes that somebody else has drained 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -20,17 +20,14 @@ from provision.agent.cluster import upgrades
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.node_variables import setting
 from provision.cluster.placement import hold
-from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.playbooks import TASK_TIMEOUT
 from provision.cluster.steps.step import Step
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.restart import in_order, is_idle
+from provision.cluster.survey.restart import is_idle
 from provision.cluster.swarm import autolock, rolling
 from provision.cluster.swarm.after_restart import interrupted
-from provision.cluster.swarm.backup import SaveState
 from provision.cluster.swarm.drain import look_at
-from provision.cluster.swarm.restart_steps import FinishRestarts, Maintain
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.threads import ThreadPool
 from provision.verify.checks import deliberate
@@ -91,52 +88,55 @@ def observe(operation: Operation, started: Collection[str] = ()) -> rolling.Snap
     return rolling.Snapshot(survey, unfinished, [Quorum("managers", managers)])
 
 
-def steps_before_plan(operation: Operation) -> list[FinishRestarts]:
-    """Return all that a dry run can show if a restart has left the only manager locked.
-
-    In a real run, the executor finishes that restart, and plans again.
-    """
-    view, names = operation.view, [node.name for node in operation.view.managers]
-    if (
-        len(names) > 1
-        or not interrupted(view, names)
-        or autolock.states(view)[names[0]] != "locked"
-    ):
-        return []
+def locked_by_restart(operation: Operation) -> str:
+    """Return the only manager if a restart has left it locked, so that it tells nothing, or ""."""
+    view = operation.view
+    names = [node.name for node in view.managers]
+    if len(names) > 1 or not interrupted(view, names):
+        return ""
+    if autolock.states(view)[names[0]] != "locked":
+        return ""
     autolock.keys(operation, save=False)
     operation.progress(f"note: {names[0]} is locked, so the upgrade is planned once it is back")
-    return [FinishRestarts(names)]
+    return names[0]
 
 
-def swarm_steps(
-    operation: Operation, rows: Sequence[Upgrade], *, keep_backup: bool, force: bool
-) -> list[Step[Operation]]:
-    """Plan the upgrade of the outdated nodes. Raises MachineError if it is refused.
+@dataclass(frozen=True, slots=True)
+class Outdated:
+    """The swarm's entries of the nodes that need an upgrade, and the cluster around them."""
 
-    Parameters:
-        keep_backup: save the swarm's state before the upgrade of the first manager.
-        force: let tasks stop if they cannot run on other nodes.
-    """
-    if not (entries := {u.entry.name: u.entry for u in rows if u.changes or u.is_started}):
+    entries: Mapping[str, Member]
+    cluster: rolling.Snapshot
+
+
+def observe_outdated(operation: Operation, rows: Sequence[Upgrade]) -> Outdated:
+    """Look at the cluster if a node needs an upgrade. Raises MachineError if that cannot work."""
+    entries = {row.entry.name: row.entry for row in rows if row.changes or row.is_started}
+    if not entries:
         operation.progress("all nodes have the latest version of their Docker packages")
-        return []
+        return Outdated({}, rolling.Snapshot(Survey()))
     for row in (row for row in rows if row.changes):  # apt would fail only after the drain.
         node, packages = operation.cluster.node(row.entry.name), [c.name for c in row.changes]
         deliberate.refuse(list(deliberate.held_packages(operation.view, node, packages)))
-    snapshot, steps = observe(operation, [u.entry.name for u in rows if u.is_started]), []
-    retry = "`provision swarm upgrade`"
-    for name in in_order(entries, snapshot.survey, snapshot.interrupted):
-        work, end = _installation([name]), EndUpgrade(entries[name])
-        if keep_backup and entries[name].manager:
-            work, keep_backup = [SaveState(name), *work], False
-        steps.append(Maintain(name, work, [end], UPGRADE_LABEL, force=force, retry=retry))
-    return rolling.plan(snapshot, steps, [AwaitHealthy("swarm")])
+    started = [row.entry.name for row in rows if row.is_started]
+    return Outdated(entries, observe(operation, started))
 
 
-def machine_steps(
-    operation: Operation, survey: Survey, names: Sequence[str]
-) -> list[Step[Operation]]:
-    """Plan the upgrade of some machines, which need not be in a swarm. Raises MachineError."""
+@dataclass(frozen=True, slots=True)
+class Machines:
+    """Some machines before an upgrade.
+
+    Parameters:
+        unaffected: those that are idle, or whose Engine does not restart.
+    """
+
+    names: Sequence[str]
+    unaffected: Sequence[str]
+    cluster: rolling.Snapshot
+
+
+def observe_machines(operation: Operation, survey: Survey, names: Sequence[str]) -> Machines:
+    """Find out what an upgrade disturbs on some machines, which need not be in a swarm."""
     view = operation.view
     unfinished = [node.name for node in interrupted(view, names)]
 
@@ -154,13 +154,7 @@ def machine_steps(
         if name in survey.nodes and name not in unfinished
         if is_idle(survey.nodes[name]) or not will_restart(operation.cluster.node(name))
     ]
-    steps = [Maintain(name, _installation([name])) for name in names if name not in unaffected]
-    return _installation(unaffected) + rolling.plan(rolling.Snapshot(survey, unfinished), steps)
-
-
-def _installation(names: Sequence[str]) -> list[Step[Operation]]:
-    purpose = f"upgrade Docker on {', '.join(names)}"
-    return [RunPlaybook("docker_upgrade", purpose, limit=names)] if names else []
+    return Machines(names, unaffected, rolling.Snapshot(survey, unfinished))
 
 
 @dataclass(frozen=True, slots=True)

@@ -83,12 +83,13 @@ def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monke
         Path("export").write_text(export(store.root, store.name, "only for these tests").text)
     before = files(store)
     monkeypatch.setattr(execution, "Execution", stop)
-    monkeypatch.setattr("provision.cli.operation.open_cluster", stop)
-    monkeypatch.setattr("provision.cluster.images.source.image_sources", lambda *arguments: [])
-    monkeypatch.setattr(execution, "execute_as_guest", stop)
+    monkeypatch.setattr("provision.stacks.examples.plan", stop)
+    monkeypatch.setattr("provision.cluster.commands.push.image_sources", lambda *arguments: [])
+    monkeypatch.setattr("provision.cluster.commands.change.execute_as_guest", stop)
     monkeypatch.setattr("provision.stacks.commands.execute", stop)
     monkeypatch.setattr("provision.cluster.connections.engines.manager_of", stop)
     monkeypatch.setattr("provision.cluster.executor.lock.stack_locked", stop)
+    monkeypatch.setattr("provision.cluster.commands.service.stack_locked", stop)
     for options in ([], ["--check"]):
         with pytest.raises(Reached):
             run([*line(name), *options])

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from provision.access.homes import constraints
-from provision.cluster.consul import backup
+from provision.cluster.commands.consul import restore_in_rebuild
 from provision.cluster.steps.operation import ConsulOperation, Operation
 from provision.cluster.swarm import install, restart
 from provision.errors import MachineError
@@ -192,7 +192,7 @@ def test_consul_is_overwritten_only_when_there_is_a_way_back(unformed):
 
         def refuse(reason):
             with pytest.raises(MachineError, match=reason):
-                backup.restore(operation, file)
+                restore_in_rebuild(operation, file)
             assert lab.consul == first
 
         file.write_bytes(b"half")
@@ -204,13 +204,13 @@ def test_consul_is_overwritten_only_when_there_is_a_way_back(unformed):
             lab.failing_checks = [check.name]
             refuse("unhealthy")
         lab.failing_checks = []
-        backup.restore(operation, file)
+        restore_in_rebuild(operation, file)
         assert lab.seen("play") == ["play consul_tokens all", "play consul all"]
         with (
             lab.at("consul restore", lambda: lab.failing_checks.append(consul.leader.name)),
             pytest.raises(MachineError, match="still unhealthy"),
         ):
-            backup.restore(operation, file)
+            restore_in_rebuild(operation, file)
     saved = {path.read_bytes() for path in lab.store.directory.glob("backups/*")}
     assert (lab.consul, saved) == (file.read_bytes(), {first, file.read_bytes()})
 

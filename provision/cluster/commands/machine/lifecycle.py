@@ -22,9 +22,10 @@ from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.restart import require_manager
+from provision.cluster.swarm import plans as swarm_plans
 from provision.cluster.swarm.restart import is_allowed
 from provision.cluster.swarm.restart_steps import ConfigureEngines, effects_of
-from provision.cluster.swarm.upgrade import machine_steps
+from provision.cluster.swarm.upgrade import observe_machines
 from provision.errors import MachineError, Unreachable, UsageError
 from provision.machines.driver import Progress
 from provision.runner.events import Subscriber
@@ -166,7 +167,8 @@ def upgrade(
     """Upgrade Docker to the newest version in its package source. Raises MachineError."""
 
     def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
-        steps = machine_steps(execution.operation(Operation), execution.survey, names)
+        snapshot = observe_machines(execution.operation(Operation), execution.survey, names)
+        steps = swarm_plans.machine_upgrade(snapshot)
         return [replace(step, as_repair=True) for step in with_approval(steps, terminal_only=True)]
 
     _change(machines, plan, progress=progress, subscribers=subscribers)

@@ -13,7 +13,9 @@ from provision import hostport
 from provision.access.view import Finding, NoAnswer, Node
 from provision.agent.cluster import ownership
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.consul import rotate_every_secret
 from provision.cluster.connections import node_ports
+from provision.cluster.consul import plans as consul_plans
 from provision.cluster.consul import rotate as consul_rotation
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
@@ -133,7 +135,8 @@ def _warn_unless_rotatable(execution: Execution, person: str) -> None:
     """A fault of Consul is no reason to leave a person's access to the nodes in place."""
     consul_tls.require_key(execution.cluster)
     try:
-        consul_rotation.plan(execution.operation(ConsulOperation), "certs", authority=True)
+        snapshot = consul_rotation.observe(execution.operation(ConsulOperation), "certs")
+        consul_plans.rotation(snapshot, "certs", authority=True)
     except MachineError as error:
         execution.progress(
             "",
@@ -251,7 +254,7 @@ class _EndRevocation(Step[Operation]):
         if self.rotate and not findings:
             consul = ConsulOperation(cluster, operation.sessions, progress, operation.subscribers)
             try:
-                consul_rotation.every_secret(consul)
+                rotate_every_secret(consul)
             except MachineError as error:
                 again = (
                     f"{self.grant.name} has lost SSH and Docker, but still knows Consul's secrets, "

@@ -22,9 +22,9 @@ from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.shape import request_of
 from provision.cluster.nodes import resize
-from provision.cluster.nodes.commands import membership_plan
 from provision.cluster.nodes.creation import check_prepare, drivers_view
-from provision.cluster.nodes.planning import Request
+from provision.cluster.nodes.membership import observe_membership
+from provision.cluster.nodes.planning import Request, plan_membership
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.survey import (
     addresses,
@@ -134,7 +134,7 @@ def with_requirements(snapshot: Snapshot, request: UpRequest, sessions: SessionP
     promoted, demoted, removed = map(result.nodes, ("promote", "demote", "remove"))
     membership = Request(promoted, demoted, removed, force_cost=True, wait=request.wait)
     with convert_no_answer():
-        departures = membership_plan(saved, membership)
+        departures = plan_membership(observe_membership(saved, membership), membership)
     losses = [effect for step in departures for effect in step.effects()]
     result = replace(result, effects=list(dict.fromkeys([*losses, *result.effects])))
     return replace(snapshot, plan=result, departures=departures)

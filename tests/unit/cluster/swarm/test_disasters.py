@@ -154,29 +154,33 @@ def about(monkeypatch):
     return about
 
 
+def restore_steps(operation, content, manager=None):
+    return restore.plan(restore.observe(operation, content), manager)
+
+
 def test_restore_prefers_the_manager_with_the_address_of_the_backup(operation, about):
     nodes = operation(EMPTY, EMPTY, EMPTY, Disk(role="swarm-worker"))
-    assert leading(restore.plan_restore(nodes, b"")).node == NODES[1]
+    assert leading(restore_steps(nodes, b"")).node == NODES[1]
     about.address = "10.9.9.9"
-    assert leading(restore.plan_restore(nodes, b"")).node == NODES[0]
+    assert leading(restore_steps(nodes, b"")).node == NODES[0]
     with pytest.raises(UsageError, match="n4 is a worker"):
-        restore.plan_restore(nodes, b"", NODES[3])
+        restore_steps(nodes, b"", NODES[3])
     about.locked = True
     with pytest.raises(UsageError, match="autolock"):
-        restore.plan_restore(nodes, b"")
+        restore_steps(nodes, b"")
 
 
 @pytest.mark.parametrize("state", [Disk(), Disk(swarm="other", role="swarm-worker"), SILENT])
 def test_restore_refuses_nodes_that_may_have_another_state(operation, about, state):
     with pytest.raises((UsageError, MachineError), match="n1"):
-        restore.plan_restore(operation(state), b"")
+        restore_steps(operation(state), b"")
 
 
 def test_restore_continues_only_with_the_same_backup(operation, about, tmp_path):
     (tmp_path / "restoring").write_text(hashlib.sha256(b"first").hexdigest())
-    assert not only(CopyState, restore.plan_restore(operation(Disk(), Disk()), b"first"))
+    assert not only(CopyState, restore_steps(operation(Disk(), Disk()), b"first"))
     with pytest.raises(UsageError, match="are in a swarm"):
-        restore.plan_restore(operation(Disk(), Disk()), b"second")
+        restore_steps(operation(Disk(), Disk()), b"second")
 
 
 def test_interrupted_restarts_come_first_and_the_leader_last():

@@ -1,0 +1,50 @@
+"""`provision image push`: send images to nodes, or to the cluster's registry."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import nullcontext
+from functools import partial
+
+from provision.cluster.cluster import Cluster
+from provision.cluster.commands.change import change_services
+from provision.cluster.executor.lock import nodes_locked
+from provision.cluster.images.push import LineProgress, Pushed, nodes_of
+from provision.cluster.images.registry import registry_of
+from provision.cluster.images.source import ImageSource, image_sources
+from provision.cluster.images.steps import PushImages
+from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.step import Step
+
+
+def push_images(
+    cluster: Cluster,
+    images: Sequence[str],
+    progress: LineProgress,
+    report: Callable[[Cluster, ImageSource, list[Pushed]], None],
+    *,
+    pattern: str,
+    to_registry: bool,
+    force: bool,
+    check: bool,
+) -> None:
+    """Push images or archives.
+
+    Parameters:
+        report: gets the results of each source, including failures.
+        pattern: selects the nodes, as in `--limit`.
+        force: load the images even on nodes that have them.
+    """
+
+    def steps(cluster: Cluster) -> list[Step[Operation]]:
+        destination = registry_of(cluster) if to_registry else nodes_of(cluster, pattern)
+        return [
+            PushImages(source, destination, force, progress, partial(report, cluster, source))
+            for source in image_sources(cluster, images)
+        ]
+
+    pushes = steps(cluster)  # Refuse bad input before any wait.
+    with nullcontext(cluster) if check else nodes_locked(cluster, partial(progress, "")) as current:
+        if current is not cluster:
+            pushes = steps(current)
+        change_services(current, pushes, check=check)
