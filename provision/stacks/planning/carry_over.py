@@ -126,7 +126,7 @@ def _postpone_container_name(spec: Spec, old: Spec, implied: Implied) -> bool:
 
 
 def _postpone_shm_size(spec: Spec, old: Spec, implied: Implied) -> bool:
-    """Remove the mount for that setting if the running service lacks it, and return whether so."""
+    """Remove the mount of ``shm_size`` if the running service lacks it, and return True if so."""
     if not implied.has_shm_size:
         return False
     if any(mount["Target"] == SHARED_MEMORY for mount in _mounts(old)):

@@ -314,8 +314,12 @@ class Images:
         return ""
 
     def add_command(self, spec: Spec, *, pulls: bool) -> None:
-        """Give a service with ``entrypoint: []`` its image's command, which Swarm would drop."""
-        if container(spec).get("Command") != [""]:
+        """Give a service with ``entrypoint: []`` its image's command, which Swarm would drop.
+
+        This is only for services whose file sets no ``command``.
+        """
+        has_empty_entrypoint = container(spec).get("Command") == [""]
+        if not has_empty_entrypoint:
             return
         image = self.details(spec, pulls=pulls)
         if image:

@@ -237,8 +237,11 @@ class Rollout:
         return pinned_specs
 
     def _amend_releases(self, kept_volumes: volumes.Volumes) -> Iterator[Step]:
-        """Yield the step that gives the releases the exact images and named volumes, if any."""
-        if not self._specs:
+        """Yield the step that gives the releases the exact images and named volumes, if any.
+
+        ``_pin_previous_images`` has found those images. A rollback then gets them, and the data.
+        """
+        if not self._specs:  # The stack is removed, with its releases.
             return
         named_mounts = []
         for name, moves in kept_volumes.moves.items():

@@ -309,6 +309,6 @@ def _is_being_stopped(snapshot: Snapshot, writer: Container) -> bool:
     if not tasks:  # The service is removed.
         return True
     for task in tasks:
-        if writer.name.endswith(task["ID"]):
+        if writer.name.endswith(task["ID"]):  # Swarm names a container SERVICE.SLOT.TASK_ID.
             return task["DesiredState"] in ("shutdown", "remove")
     return False

@@ -1,4 +1,7 @@
-"""Form Consul or the swarm with its playbook, and wait until it works."""
+"""Form Consul or the swarm with its playbook, and wait until it works.
+
+Nodes get the join tokens and join in playbooks/roles/swarm/tasks/join.yml.
+"""
 
 from __future__ import annotations
 
