@@ -11,7 +11,6 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap.forming import Attempt
 from provision.cluster.commands.bootstrap.observe import observe
 from provision.cluster.commands.bootstrap.plan import plan
-from provision.cluster.commands.bootstrap.steps import undo_declaration
 from provision.cluster.commands.up.without_consul import refuse_dependent_settings
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.node_variables import declared_variables, require_readable
@@ -67,8 +66,7 @@ def bootstrap(
         declaration = dataclasses.replace(cluster.declaration, **changes)
         with output.phase("Connections"):
             snapshot = observe(operation, declaration, parts, check=execution.check)
-        attempt = Attempt(execution.check, snapshot.is_new, skip_network_check)
-        execution.cleanup.callback(undo_declaration, cluster, attempt)
+        attempt = Attempt(execution.cleanup, execution.check, snapshot.is_new, skip_network_check)
         return plan(snapshot, declaration, parts, attempt, in_turn=bool(changes) or check)
 
     execute(

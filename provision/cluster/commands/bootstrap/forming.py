@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import ExitStack, nullcontext, suppress
 from dataclasses import dataclass, field
 
 from provision import grouping
@@ -16,7 +16,6 @@ from provision.cluster import journal
 from provision.cluster.consul import newcomers
 from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.images.probe import build_probe_image
-from provision.cluster.model.declaration import Declaration
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import Operation
@@ -47,19 +46,19 @@ class Attempt:
     """What the steps of one `bootstrap` share.
 
     Parameters:
+        cleanup: ends after the last step.
         check, skip_network_check: as for ``bootstrap``.
         is_new: whether Consul is declared, and had never been formed before this command.
-        previous: the declaration that was saved before, once a step has saved the new one.
         runs: the playbooks that ran, successfully or not.
         consul_started: set once Consul has started. The swarm waits for it, because a node runs one
             task at a time and the swarm's tasks would delay Consul.
         mtu: the measured MTU for new overlay networks; 0 if the swarm role needs none.
     """
 
+    cleanup: ExitStack
     check: bool
     is_new: bool
     skip_network_check: bool
-    previous: Declaration | None = None
     runs: list[RunFinished] = field(default_factory=list)
     consul_started: threading.Event = field(default_factory=threading.Event)
     mtu: int = 0

@@ -55,7 +55,7 @@ class BootstrapStep(CheckableStep[Operation]):
 
 @dataclass(frozen=True, slots=True)
 class Declare(BootstrapStep):
-    """Declare new values. ``undo_declaration`` restores the old ones if no node applies them."""
+    """Declare new values, and restore the old ones in the end if no node has applied them."""
 
     declaration: Declaration
     is_first: bool
@@ -67,7 +67,7 @@ class Declare(BootstrapStep):
 
     def apply(self, operation: Operation) -> None:
         cluster = operation.cluster
-        self.attempt.previous = cluster.declaration
+        self.attempt.cleanup.callback(_undo_declaration, cluster, cluster.declaration, self.attempt)
         _declare(cluster, self.declaration)
         if self.is_first and not self.attempt.check:
             journal.FIRST_BOOTSTRAP.write(cluster.store)
@@ -211,11 +211,11 @@ class SaveSettings(BootstrapStep):
         operation.cluster.project.store_variables(operation.cluster.store)
 
 
-def undo_declaration(cluster: Cluster, attempt: Attempt) -> None:
+def _undo_declaration(cluster: Cluster, previous: Declaration, attempt: Attempt) -> None:
     """At the end of the command, save the earlier declaration if no node has the new one."""
     is_kept = not attempt.check and _may_be_applied(attempt.runs)
-    if attempt.previous is not None and cluster.declaration != attempt.previous and not is_kept:
-        _declare(cluster, attempt.previous)
+    if cluster.declaration != previous and not is_kept:
+        _declare(cluster, previous)
 
 
 def _declare(cluster: Cluster, declaration: Declaration) -> None:
