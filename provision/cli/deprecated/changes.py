@@ -9,7 +9,7 @@ import copy
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -24,9 +24,11 @@ from provision.cli.deprecated.alias import alias, find_service, manager
 from provision.cli.deprecated.update_options import apply_settings, setting_options
 from provision.cli.operation import gated, open_cluster
 from provision.cli.output import progress
-from provision.cluster.commands.service import ChangeService, apply, locked_manager
 from provision.errors import TaskFailed, UsageError
 from provision.terminal import clean
+
+if TYPE_CHECKING:
+    from provision.cluster.commands.service import ChangeService
 
 Spec = dict[str, Any]
 
@@ -34,6 +36,8 @@ Spec = dict[str, Any]
 @contextmanager
 def _locked_manager() -> Iterator[Engine]:
     """Connect to a manager, and keep commands that change nodes out."""
+    from provision.cluster.commands.service import locked_manager
+
     ctx = click.get_current_context()
     if context.settings(ctx).check:
         with manager() as engine:
@@ -44,6 +48,8 @@ def _locked_manager() -> Iterator[Engine]:
 
 
 def _execute(changes: Sequence[ChangeService]) -> None:
+    from provision.cluster.commands.service import apply
+
     apply(open_cluster(click.get_current_context()), changes)
 
 
@@ -53,6 +59,8 @@ def _execute(changes: Sequence[ChangeService]) -> None:
 @gated
 def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
     """Set the number of tasks of services, and wait until they run."""
+    from provision.cluster.commands.service import ChangeService
+
     replicas = {}
     for text in counts:
         name, _, number = text.rpartition("=")
@@ -103,6 +111,8 @@ def update(
 
     Options without a description are those of `docker service update`.
     """
+    from provision.cluster.commands.service import ChangeService
+
     settings = {key: value for key, value in settings.items() if value not in (None, ())}
     has_changes = bool(settings) or replicas is not None or force
     if rolls_back:
@@ -172,6 +182,8 @@ def rollback(service: str, detach: bool, timeout: float) -> None:
 @gated
 def rm(names: tuple[str, ...]) -> None:
     """Remove services, if all of them exist."""
+    from provision.cluster.commands.service import ChangeService
+
     with _locked_manager() as engine:
         removals = [
             ChangeService(
@@ -183,6 +195,8 @@ def rm(names: tuple[str, ...]) -> None:
 
 
 def _roll_back(name: str, *, detach: bool, timeout: float) -> None:
+    from provision.cluster.commands.service import ChangeService
+
     with _locked_manager() as engine:
         service = find_service(engine, name)
         if not service.get("PreviousSpec"):
