@@ -89,7 +89,9 @@ def find_name(module: str, name: str) -> Any:
     child = f"{module}.{name}"
     if current_name(child) != child and find_module(child):
         return import_module(child)
-    if current_name(module) != module and _is_package(module):
+    is_moved_package = current_name(module) != module and _is_package(module)
+    # Tools such as inspect ask every loaded module for __file__, which must not cause a warning.
+    if is_moved_package and not name.startswith("_"):
         value = getattr(import_module(current_name(module)), name)
         deprecation.warn(module, current_name(module))
         return value

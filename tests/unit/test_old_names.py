@@ -190,6 +190,11 @@ def test_a_name_is_found_after_several_moves_with_all_its_old_arguments():
     )
 
 
+def test_inspecting_a_moved_package_prints_no_warning():
+    result = python("import inspect, provision.cluster.gate\ninspect.stack()")
+    assert (result.returncode, result.stderr) == (0, "")
+
+
 def test_the_modules_of_a_moved_package_are_loaded_once():
     result = with_moves(
         ["first second", "second inventory", "first.renamed inventory.sources"],
