@@ -202,7 +202,7 @@ def test_a_node_is_replaced_without_a_large_folder_whose_loss_is_approved(shop, 
 
 def test_a_program_imports_the_modules_of_backups(shop, repository):
     from provision.cluster.backups.contents import Backup, entries
-    from provision.cluster.nodes.data.restic import LastBackup, Repository, location
+    from provision.cluster.data.restic import LastBackup, Repository, location
 
     shop.run("cluster backup")
     place = Repository(location(shop.store, None), "password")

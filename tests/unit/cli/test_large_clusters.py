@@ -51,7 +51,9 @@ def command(
     monkeypatch.chdir(tmp_path)
 
     def output_of(work: Callable[..., Any], name: str, *options: str) -> str:
-        module = name if name == "up" else f"commands.{name}"
+        module = {"up": "up", "bootstrap": "commands.bootstrap.command"}.get(
+            name, f"commands.{name}"
+        )
         monkeypatch.setattr(f"provision.cluster.{module}.{name}", work)
         run([name, *options])
         text = "".join(capsys.readouterr())

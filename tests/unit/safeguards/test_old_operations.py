@@ -5,6 +5,7 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 import pytest
+from provision.cluster.act.steps import carry_out
 
 from provision.access.homes import Homes, constraints
 from provision.access.repairs import BOOTSTRAP
@@ -14,7 +15,6 @@ from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm.drain import look_at
 from provision.errors import UsageError
-from provision.old_names.steps import carry_out
 from tests.unit.safeguards.test_dry_runs import lose_the_quorum, pack, release_consul
 
 
