@@ -45,8 +45,9 @@ class Approval:
         binding = [step for step in steps if self._is_binding(step)]
         question = " ".join(dict.fromkeys(step.question for step in binding if step.question))
         effects = list(dict.fromkeys(effect for step in binding for effect in step.effects()))
+        will_ask = bool(question and consent.prompt) and not consent.yes
         for number, step in enumerate(steps, 1):
-            if question and consent.prompt and not consent.yes and len(steps) > 1:
+            if will_ask and len(steps) > 1:
                 consent.show(clean(f"{number}. {step.describe()}"))
             for line in step.details():
                 consent.show(clean(line))
@@ -54,7 +55,7 @@ class Approval:
                 for effect in step.effects():
                     consent.show(str(effect))
         self._covers_questions = bool(question) or consent.yes
-        if not question and (consent.delete_volumes or not any(e.loses_data for e in effects)):
+        if not question and not self._loses_data_without_option(effects):
             consent = replace(consent, yes=True)
         consent.ask(effects, question or "Continue?")
         self.has_asked = not consent.yes
@@ -65,10 +66,11 @@ class Approval:
         known, consent = self._effects, self._consent
         known |= {replace(effect, loses_data=False) for effect in known}
         new = [e for e in effects if e.verb != Verb.KEEP and replace(e, details="") not in known]
-        is_loss = not consent.delete_volumes and any(effect.loses_data for effect in new)
-        if self._is_binding(step) and (
-            is_loss or (new and self.has_asked) or (step.question and not self._covers_questions)
-        ):
+        has_new_loss = self._loses_data_without_option(new)
+        exceeds_answer = bool(new) and self.has_asked
+        has_new_question = bool(step.question) and not self._covers_questions
+        needs_new_consent = has_new_loss or exceeds_answer or has_new_question
+        if needs_new_consent and self._is_binding(step):
             raise UsageError(
                 clean(f"did not {step.describe()}, because the cluster has changed since the plan")
                 + "".join(f"\n  {effect}" for effect in new),
@@ -80,6 +82,9 @@ class Approval:
     def require_now(self, step: Step[Context], context: Context) -> None:
         """Raise UsageError if a step would now delete something that is not approved."""
         self.require(step, [effect for effect in step.look_again(context) if effect.destroys])
+
+    def _loses_data_without_option(self, effects: Sequence[Effect]) -> bool:
+        return not self._consent.delete_volumes and any(effect.loses_data for effect in effects)
 
     def _is_binding(self, step: Step[Any]) -> bool:
         return bool(self._consent.prompt) or not step.terminal_only

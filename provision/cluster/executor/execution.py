@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import replace
@@ -52,6 +52,7 @@ def execute(
     progress: Progress = lambda machine, line: None,
     subscribers: Sequence[Subscriber] = (),
     output: CommandOutput | None = None,
+    durations: Callable[[Mapping[str, float]], object] = lambda seconds: None,
 ) -> Any:
     """Plan, check project and owner, ask, lock, and run the steps. Return the last one's result.
 
@@ -62,6 +63,7 @@ def execute(
         names: the clusters. All are planned and approved before the first one changes.
         check: do a dry run, which the command reports itself.
         output: shows the plan's phases.
+        durations: gets the seconds of each phase after a cluster's last step.
 
     Raises:
         UsageError: the change is refused, or has got an effect that was not approved.
@@ -90,6 +92,7 @@ def execute(
             with execution.phases:
                 for step in execution.steps:
                     result = execution.run(step, approval)
+            durations(execution.phases.seconds)
     return result
 
 

@@ -36,7 +36,7 @@ _STARTED = ("running", "complete")
 
 
 @dataclass(frozen=True, slots=True)
-class Returning:
+class AwaitedTask:
     """A task that comes back on its node.
 
     Parameters:
@@ -102,7 +102,7 @@ def bring_back(
         return
     try:
         identity = str(record["swarm"]["node"])
-        returning = [Returning(**task) for task in record["swarm"]["tasks"]]
+        returning = [AwaitedTask(**task) for task in record["swarm"]["tasks"]]
     except (LookupError, TypeError) as error:
         raise MachineError(
             f"the record of its restart cannot be read: {error!r}",
@@ -211,7 +211,7 @@ def _wait_for_tasks(
     node: Node,
     manager: Node,
     identity: str,
-    returning: Sequence[Returning],
+    returning: Sequence[AwaitedTask],
     seconds: float,
 ) -> None:
     """Wait until tasks run on their node again.
@@ -262,7 +262,7 @@ def _wait_for_tasks(
     operation.progress(f"warning: {node.name}: {message}")
 
 
-def _loss(task: Returning, current: Mapping[str, Any] | None, identity: str) -> str:
+def _loss(task: AwaitedTask, current: Mapping[str, Any] | None, identity: str) -> str:
     """Return why a task will never come back on its node, or ""."""
     if current is None:  # Only global services get their new task later.
         return "was not replaced by Swarm" if task.number else ""
@@ -271,7 +271,7 @@ def _loss(task: Returning, current: Mapping[str, Any] | None, identity: str) -> 
     return "has moved to another node" + (", without its data" if task.is_held else "")
 
 
-def _is_back(task: Returning, current: Mapping[str, Any] | None, idle: Collection[str]) -> bool:
+def _is_back(task: AwaitedTask, current: Mapping[str, Any] | None, idle: Collection[str]) -> bool:
     if current is None or not current.get("NodeID"):
         return False
     return not task.must_run or current["Status"]["State"] == "running" or current["ID"] in idle

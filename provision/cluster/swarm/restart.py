@@ -31,7 +31,7 @@ from provision.cluster.survey.restart import (
 )
 from provision.cluster.swarm import autolock
 from provision.cluster.swarm.after_restart import (
-    Returning,
+    AwaitedTask,
     bring_back,
     interrupted,
     start_stopped_services,
@@ -198,7 +198,7 @@ def _record(
         autolock.save_key(operation)
     staying = [f for f in plan if f.verb == "restart" and (f.rivals or "Job" not in f.task.mode)]
     returning = [
-        Returning(
+        AwaitedTask(
             fate.task.service,
             fate.task.service_id,
             fate.task.slot,

@@ -37,7 +37,6 @@ def up(
     def steps(execution: Execution) -> list[Step[Operation] | Phase]:
         sessions = execution.sessions
         execution.cleanup.enter_context(linked(execution.store))
-        execution.phases.seconds = seconds
         snapshot = observe(execution.store, request, sessions, execution.progress)
         raise_failures(snapshot.failures, "cannot be adopted")
         snapshot = with_requirements(snapshot, request, sessions)
@@ -48,6 +47,12 @@ def up(
         return plan(snapshot, request)
 
     result: Up = execute(
-        workspace, name, steps, consent=review.consent, progress=output.progress, output=output
+        workspace,
+        name,
+        steps,
+        consent=review.consent,
+        progress=output.progress,
+        output=output,
+        durations=seconds.update,
     )
     return replace(result, seconds=seconds)
