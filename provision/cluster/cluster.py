@@ -174,6 +174,7 @@ class Cluster:
             subnet=self.subnet,
             options=self.driver_options,
             identity=self.store.ensure_identity(),
+            shared_names=self.declaration.shared_names,
         )
 
     @property

@@ -59,13 +59,14 @@ class MachineSpec:
     """The specification of one machine. Raises UsageError if the name is not a valid host name.
 
     Parameters:
-        name: unique within the engine or hypervisor, e.g. ``swarm-node-1``.
+        name: such as ``swarm-node-1``; see ``ClusterSpec.instance_name``.
         index: 1-based number of the machine in the cluster; determines its address.
         cpus: number of CPUs; containers accept fractions.
         memory: MiB.
         disk: GiB; None for the driver's default.
         image: image or box, depending on the driver; None for the driver's default.
         options: driver options for this machine, such as a server's address.
+        host_name: the host name of a new machine, if it differs from ``name``.
     """
 
     name: str
@@ -75,9 +76,11 @@ class MachineSpec:
     disk: int | None = None
     image: str | None = None
     options: Mapping[str, str] = field(default_factory=dict)
+    host_name: str = ""
 
     def __post_init__(self) -> None:
         check_names(self.name)
+        check_names(self.host_name or self.name)
 
 
 @dataclass(frozen=True, slots=True)
@@ -177,6 +180,7 @@ class ClusterSpec:
         private_key: path of the matching private key.
         identity: random ID that distinguishes clusters with the same name in different
             workspaces. Clusters without an ID are not distinguished.
+        shared_names: the machines whose names other clusters may have too, such as an inventory's.
     """
 
     name: str
@@ -186,6 +190,11 @@ class ClusterSpec:
     subnet: str | None = None
     options: Mapping[str, str] = field(default_factory=dict)
     identity: str = ""
+    shared_names: frozenset[str] = frozenset()
+
+    def instance_name(self, machine: str) -> str:
+        """Return the name of a machine's container or VM, which is unique on its host."""
+        return f"{self.name}.{machine}" if machine in self.shared_names else machine
 
     @property
     def workspace(self) -> Path:

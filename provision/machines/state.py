@@ -54,6 +54,7 @@ MIGRATIONS: Mapping[int, Callable[[Document], None]] = {
     1: _add_published_ports,
     2: _list_nodes,
     3: _add_destinations,
+    4: lambda document: None,  # Format 5 only adds fields, which have defaults.
 }
 """Functions that change a document of a format into one of the next format.
 

@@ -50,11 +50,15 @@ class DeclaredNode:
         availability: ``active``, ``pause`` or ``drain``; None for the default of its role.
         labels: its labels in the swarm.
         is_numbered: whether it is one of the nodes ``CLUSTER-node-N`` that ``--nodes`` counts.
-        host_name: the host name of an existing server, if it differs from ``name``.
+        host_name: its host name, if it differs from ``name``.
         connection: values of ``CONNECTION_VARIABLES`` from the server's inventory.
-        inventory: the absolute path of the user's inventory that lists the server.
+        inventory: the absolute path of the user's inventory that lists the node.
         inventory_variables: the names of the settings and passwords that inventories gave the node
             at the last ``up``. Their values are never stored.
+        inventory_values: the switches and the availability that its inventory has stored in the
+            declaration, by variable. They are undone when the inventory loses them.
+        is_inventory_machine: whether the cluster's driver creates it for a host of an inventory,
+            in place of the server that the inventory may name.
     """
 
     name: str
@@ -74,6 +78,8 @@ class DeclaredNode:
     connection: Mapping[str, str] = field(default_factory=dict)
     inventory: str = ""
     inventory_variables: tuple[str, ...] = ()
+    inventory_values: Mapping[str, str] = field(default_factory=dict)
+    is_inventory_machine: bool = False
 
     def __post_init__(self) -> None:
         for name in ("tls_sans", "inventory_variables"):
@@ -96,7 +102,14 @@ class DeclaredNode:
     def spec(self) -> MachineSpec:
         """Return the machine's description for its driver."""
         return MachineSpec(
-            self.name, self.index, self.cpus, self.memory, self.disk, self.image, self.options
+            self.name,
+            self.index,
+            self.cpus,
+            self.memory,
+            self.disk,
+            self.image,
+            self.options,
+            "" if self.is_server else self.host_name,
         )
 
 
@@ -141,6 +154,8 @@ class Declaration:
         insecure_consul: run Consul without TLS and ACLs, for throw-away labs.
         drain_managers: run no tasks on managers that have no availability of their own.
         autolock: require the swarm's key when a manager restarts; None leaves it unchanged.
+        limit: a pattern of the inventory's hosts that become machines; empty for all its nodes.
+        machine_overrides: values of ``-e`` that replace the sizes in that inventory, by variable.
     """
 
     nodes: tuple[DeclaredNode, ...]
@@ -150,6 +165,8 @@ class Declaration:
     insecure_consul: bool = False
     drain_managers: bool = False
     autolock: bool | None = None
+    limit: str = ""
+    machine_overrides: Mapping[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "nodes", tuple(sorted(self.nodes, key=lambda node: node.index)))
@@ -196,6 +213,15 @@ class Declaration:
     def numbered(self) -> list[DeclaredNode]:
         """Return the nodes that ``--nodes`` counts."""
         return [node for node in self.nodes if node.is_numbered]
+
+    @property
+    def inventory_machines(self) -> list[DeclaredNode]:
+        return [node for node in self.nodes if node.is_inventory_machine]
+
+    @property
+    def shared_names(self) -> frozenset[str]:
+        """Return the value for ``ClusterSpec``."""
+        return frozenset(node.name for node in self.inventory_machines)
 
     @property
     def servers(self) -> list[DeclaredNode]:

@@ -30,7 +30,14 @@ def drivers_view(cluster: Cluster) -> ClusterSpec:
     store, options = cluster.store, cluster.driver_options
     identity = store.ensure_identity() if store.identity_file.exists() else "new"
     return ClusterSpec(
-        store.name, store.directory, "", store.private_key, cluster.subnet, options, identity
+        store.name,
+        store.directory,
+        "",
+        store.private_key,
+        cluster.subnet,
+        options,
+        identity,
+        cluster.declaration.shared_names,
     )
 
 
