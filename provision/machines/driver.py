@@ -47,6 +47,10 @@ class Problem(str):
         return MachineError(f"{summary}: {self.reason}", hint=self.fix)
 
 
+class DoesNotFit(UsageError):
+    """The machines need more memory or CPUs than their host has."""
+
+
 class MachineState(enum.StrEnum):
     ABSENT = "absent"
     STOPPED = "stopped"

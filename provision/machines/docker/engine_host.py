@@ -12,7 +12,7 @@ from provision.errors import MachineError, UsageError
 from provision.grouping import FEW
 from provision.machines import capabilities, host_limits
 from provision.machines.docker.engine import Engine, docker_errors
-from provision.machines.driver import MachineSpec
+from provision.machines.driver import DoesNotFit, MachineSpec
 
 MODULES = Path("/lib/modules")
 
@@ -90,7 +90,8 @@ def check_shape(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
         info: response of the Engine's ``GET /info``.
 
     Raises:
-        UsageError: the machines do not fit. The message contains the available resources.
+        DoesNotFit: the host is too small. The message contains the available resources.
+        UsageError: a size is too small for any machine.
     """
     host_memory = int(info["MemTotal"]) // _MIB
     host_cpus = int(info["NCPU"])
@@ -102,7 +103,8 @@ def check_shape(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
                 hint="use 2048 MiB or more",
             )
         if not 0 < spec.cpus <= host_cpus:
-            raise UsageError(
+            error = DoesNotFit if spec.cpus > host_cpus else UsageError
+            raise error(
                 f"{spec.name} would have {spec.cpus:g} CPUs; this host has {host_cpus}",
                 hint=f"use at most {host_cpus} per machine; the machines share them",
             )
@@ -110,18 +112,34 @@ def check_shape(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
             raise UsageError(
                 f"{spec.name} would have {spec.disk} GiB of disk", hint="use 1 or more"
             )
+    if sum(spec.memory for spec in specs) > host_memory:
+        raise _too_little_memory(specs, host_memory)
+
+
+def _too_little_memory(specs: Sequence[MachineSpec], host_memory: int) -> DoesNotFit:
     total = sum(spec.memory for spec in specs)
-    if total > host_memory:
-        counts = Counter(spec.memory for spec in specs)
-        sizes = " + ".join(
-            f"{count} x {size}" if count > FEW else " + ".join([str(size)] * count)
-            for size, count in counts.items()
+    if len(specs) == 1:
+        return DoesNotFit(
+            f"{specs[0].name} needs {total} MiB of memory; this host has {host_memory} MiB",
+            hint=f"use at most {host_memory} MiB",
         )
-        raise UsageError(
-            f"{len(specs)} machines need {total} MiB of memory ({sizes}); "
-            f"this host has {host_memory} MiB",
-            hint=f"use at most {host_memory // max(1, len(specs))} MiB each, or fewer machines",
+    counts = Counter(spec.memory for spec in specs)
+    sizes = " + ".join(
+        f"{count} x {size}" if count > FEW else " + ".join([str(size)] * count)
+        for size, count in counts.items()
+    )
+    hint = f"use at most {host_memory // len(specs)} MiB each, or fewer machines"
+    if len(counts) > 1:
+        largest = max(specs, key=lambda spec: spec.memory)
+        hint = (
+            f"use {total - host_memory} MiB less in total, or fewer machines; the largest is "
+            f"{largest.name} with {largest.memory} MiB"
         )
+    return DoesNotFit(
+        f"{len(specs)} machines need {total} MiB of memory ({sizes}); "
+        f"this host has {host_memory} MiB",
+        hint=hint,
+    )
 
 
 def disk_note(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> str | None:

@@ -11,7 +11,7 @@ from provision.machines import host_limits
 from provision.machines.docker.boot import Boot, console_lines, parse_boot
 from provision.machines.docker.engine_host import check_shape, disk_note
 from provision.machines.docker.labels import CLUSTER, owner_labels, require_owner
-from provision.machines.driver import ClusterSpec, MachineSpec
+from provision.machines.driver import ClusterSpec, DoesNotFit, MachineSpec
 
 INFO = {
     "MemTotal": 4096 << 20,
@@ -47,6 +47,29 @@ def test_errors_contain_the_available_resources(
         check_shape(INFO, specs(3, **resources))
     assert all(number in caught.value.message for number in numbers)
     assert caught.value.hint
+
+
+@pytest.mark.parametrize(
+    ("sizes", "message", "hint"),
+    [
+        ([(1, 8192)], "n-0 needs 8192 MiB", "at most 4096 MiB"),
+        ([(1, 4096), (1, 4096)], "(4096 + 4096)", "at most 2048 MiB each"),
+        ([(1, 512), (1, 4096)], "(512 + 4096)", "512 MiB less in total"),
+        ([(1, 512), (4, 512)], "n-1 would have 4 CPUs", "at most 2 per machine"),
+    ],
+)
+def test_machines_that_exceed_the_host_do_not_fit(sizes, message: str, hint: str) -> None:
+    with pytest.raises(DoesNotFit) as caught:
+        check_shape(INFO, [MachineSpec(f"n-{i}", i, *size) for i, size in enumerate(sizes)])
+    assert message in caught.value.message
+    assert hint in caught.value.hint
+
+
+@pytest.mark.parametrize("resources", [{"cpus": 0}, {"memory": 128}, {"disk": 0}])
+def test_a_size_that_is_too_small_is_not_blamed_on_the_host(resources: dict[str, float]) -> None:
+    with pytest.raises(UsageError) as caught:
+        check_shape(INFO, specs(1, **resources))
+    assert not isinstance(caught.value, DoesNotFit)
 
 
 def test_a_disk_size_without_effect_is_reported() -> None:
