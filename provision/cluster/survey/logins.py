@@ -28,10 +28,11 @@ def refused_logins(cluster: Cluster, nodes: Sequence[NodeStatus]) -> Iterator[Fi
             "see PermitRootLogin and AllowUsers in sshd_config, and authorized_keys"
         )
         if refuses_root := getattr(driver, "refuses_root", None):
+            container = cluster.spec.instance_name(node.name)
             with suppress(MachineError):
-                if not refuses_root(node.name):
+                if not refuses_root(container):
                     continue  # `up` authorizes the key again.
-                command = ("docker", "exec", node.name, "sh", "-c", _ALLOW_ROOT)
+                command = ("docker", "exec", container, "sh", "-c", _ALLOW_ROOT)
                 way = repairs.Repair(command, "let root log in with keys again")
         ways = [way]
         if not cluster.declaration.node(node.name).is_server:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from provision.errors import MachineError
 from provision.machines.docker.engine import Engine, docker_errors
+from provision.machines.docker.labels import machine_name
 from provision.machines.driver import Endpoint
 from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
 from provision.waiting import attempts
@@ -86,17 +87,19 @@ def wait(engine: Engine, container: Container, endpoint: Endpoint, public_key: s
     Raises:
         MachineError: the node did not boot; the hint contains its last log lines.
     """
-    name = str(container.name)
+    name, container_name = machine_name(container), str(container.name)
     environment = {"KEY": public_key, "TIMEOUT": str(_WATCH_TIMEOUT)}
     try:
         # A busy Engine sometimes ends the output of a command that is still running.
         for _ in attempts(BOOT_TIMEOUT):
-            boot = parse_boot(execute(engine, name, ["sh", "-c", _WATCH_BOOT], environment))
+            boot = parse_boot(
+                execute(engine, container_name, ["sh", "-c", _WATCH_BOOT], environment)
+            )
             if boot.state in ("running", "degraded"):
                 break
     except MachineError as error:
         raise MachineError(
-            f"{name} did not boot: {error}", host=name, hint=_retry_hint(engine, name)
+            f"{name} did not boot: {error}", host=name, hint=_retry_hint(engine, container_name)
         ) from error
     if boot.state not in ("running", "degraded") or not boot.host_keys:
         reason = f"systemd's state is {boot.state}"
@@ -105,7 +108,7 @@ def wait(engine: Engine, container: Container, endpoint: Endpoint, public_key: s
         raise MachineError(
             f"{name} did not boot within {BOOT_TIMEOUT} s: {reason}",
             host=name,
-            hint=_retry_hint(engine, name),
+            hint=_retry_hint(engine, container_name),
         )
     address, port = endpoint.address, endpoint.port
     problem = ssh_problem(
@@ -117,7 +120,7 @@ def wait(engine: Engine, container: Container, endpoint: Endpoint, public_key: s
             f"{name} booted, but sshd does not answer on {address}:{port}: {problem}{failed_units}",
             host=name,
             hint=f"run `provision machine restart {name}`, then the same command again; "
-            f"last log lines:\n{_last_lines(engine, name)}",
+            f"last log lines:\n{_last_lines(engine, container_name)}",
         )
     return boot
 
@@ -125,7 +128,7 @@ def wait(engine: Engine, container: Container, endpoint: Endpoint, public_key: s
 def execute(
     engine: Engine, name: str, command: Sequence[str], environment: dict[str, str] | None = None
 ) -> str:
-    """Run a command as root in a running node, and return its standard output.
+    """Run a command as root in a running container, and return its standard output.
 
     Raises:
         MachineError: the node is not running, or the command failed.

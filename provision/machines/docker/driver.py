@@ -16,7 +16,7 @@ from provision.machines.docker import network as docker_network
 from provision.machines.docker.disk import ContainerDisk
 from provision.machines.docker.engine import Engine, docker_errors, unusable_engine_error
 from provision.machines.docker.engine_host import EngineHost, check_shape, disk_note
-from provision.machines.docker.labels import CLUSTER, IDENTITY, INDEX, MACHINE, require_owner
+from provision.machines.docker.labels import CLUSTER, IDENTITY, INDEX, machine_name, require_owner
 from provision.machines.docker.node import MIB, NodePlan, is_in_progress, start_new
 from provision.machines.docker.node_image import SOURCES, NodeImages
 from provision.machines.docker.publishing import is_routable, published_ports, publishing_note
@@ -107,8 +107,8 @@ class DockerDriver:
         staying = {machine.name for machine in self.machines(cluster)}.difference(replaced)
         docker_network.check(self._engine, cluster, max((spec.index for spec in specs), default=1))
         for spec in specs:
-            self._find(cluster, spec.name)
-            volumes.check(self._engine, cluster, spec.name)
+            as_created = self._as_created(cluster, spec.name)  # refuses another owner's container
+            volumes.check(self._engine, as_created, spec.name)
         for image in sorted({spec.image or "" for spec in specs if spec.name not in staying}):
             if image and not is_codename(image):
                 self._images.require(image)
@@ -134,6 +134,7 @@ class DockerDriver:
             progress("", f"note: {publishing_note(self._engine.host)}")
 
     def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
+        cluster = self._as_created(cluster, spec.name)
         network = docker_network.ensure(self._engine, cluster, progress)
         address = subnets.address(docker_network.subnet_of(network), spec.index)
         container = self._usable_container(cluster, spec.name, progress)
@@ -183,7 +184,9 @@ class DockerDriver:
                 f"{name} is {container.status}", host=name, hint="run `provision up` to start it"
             )
         keys = docker_boot.execute(
-            self._engine, name, ["sh", "-c", "sed 's/^/key /' /etc/ssh/ssh_host_*_key.pub"]
+            self._engine,
+            str(container.name),
+            ["sh", "-c", "sed 's/^/key /' /etc/ssh/ssh_host_*_key.pub"],
         )
         endpoint = self._endpoint(cluster, docker_network.require(self._engine, cluster), container)
         return dataclasses.replace(endpoint, host_keys=docker_boot.parse_boot(keys).host_keys)
@@ -217,6 +220,8 @@ class DockerDriver:
         limits.update(self._engine, container, spec)
 
     def destroy(self, cluster: ClusterSpec, name: str) -> None:
+        cluster = self._as_created(cluster, name)
+
         def remove() -> None:
             container = self._find(cluster, name)
             if container is not None:
@@ -235,22 +240,21 @@ class DockerDriver:
             docker_network.remove(self._engine, cluster)
 
     def logs(self, cluster: ClusterSpec, name: str, lines: int = 20) -> str:
-        self._get(cluster, name)
-        return docker_boot.logs(self._engine, name, lines)
+        return docker_boot.logs(self._engine, str(self._get(cluster, name).name), lines)
 
     def disk(self, cluster: ClusterSpec, name: str) -> ContainerDisk:
         """Return the files of a machine, which need not run."""
         return ContainerDisk(self._get(cluster, name))
 
     def refuses_root(self, name: str) -> bool:
-        """Return whether the SSH server of a running machine has root's login turned off."""
+        """Return whether the SSH server in a running container has root's login turned off."""
         return "permitrootlogin no\n" in docker_boot.execute(
             self._engine, name, ["/usr/sbin/sshd", "-T"]
         )
 
     def has_disk(self, cluster: ClusterSpec, name: str) -> bool:
         """Return whether a machine's Docker data exists, even without the machine."""
-        return volumes.exist(self._engine, cluster, name)
+        return volumes.exist(self._engine, self._as_created(cluster, name), name)
 
     def discover(self, cluster: str) -> tuple[str, list[MachineSpec]]:
         """Return the ID and the machines of a cluster whose state is lost, in any workspace."""
@@ -267,15 +271,35 @@ class DockerDriver:
 
     def _find(self, cluster: ClusterSpec, name: str) -> Container | None:
         """Return the machine's container or None. Raise an error if it is not this cluster's."""
-        from docker.errors import NotFound
+        container = self._inspect(cluster, name)
+        if not _is_machine(container, cluster, name):
+            other = self._inspect(_with_other_name(cluster, name), name)
+            container = other if _is_machine(other, cluster, name) else container
+        if container is not None:
+            require_owner("container", str(container.name), container.labels, cluster)
+        return container
 
+    def _as_created(self, cluster: ClusterSpec, name: str) -> ClusterSpec:
+        """Return the cluster with the name that a machine's container has, if it exists."""
+        container = self._find(cluster, name)
+        if container is None or container.name == cluster.instance_name(name):
+            return cluster
+        return _with_other_name(cluster, name)
+
+    def _inspect(self, cluster: ClusterSpec, name: str) -> Container | None:
+        from docker.errors import APIError, NotFound
+
+        # The Engine also takes a name such as db1 for the start of one or several IDs.
         with docker_errors(f"look for {name}", name):
             try:
-                container = self._engine.client.containers.get(name)
+                container = self._engine.client.containers.get(cluster.instance_name(name))
             except NotFound:
                 return None
-        require_owner("container", name, container.labels, cluster)
-        return container
+            except APIError as error:
+                if "multiple ids found" in str(error).lower():
+                    return None
+                raise
+        return container if container.name == cluster.instance_name(name) else None
 
     def _usable_container(
         self, cluster: ClusterSpec, name: str, progress: Progress
@@ -298,7 +322,7 @@ class DockerDriver:
 
     def _resume(self, container: Container, network: Network, address: str) -> None:
         """Start an existing container and connect it to the cluster's current network."""
-        name = str(container.name)
+        name = machine_name(container)
         attachment = container.attrs["NetworkSettings"]["Networks"].get(network.name)
         configured_address = ((attachment or {}).get("IPAMConfig") or {}).get("IPv4Address")
         with docker_errors(f"start {name}", name):
@@ -323,7 +347,7 @@ class DockerDriver:
     ) -> Endpoint:
         endpoint = self._endpoint(cluster, network, container)
         boot = docker_boot.wait(self._engine, container, endpoint, cluster.public_key)
-        name = str(container.name)
+        name = machine_name(container)
         if boot.failed:
             progress(name, f"warning: failed units: {', '.join(boot.failed)}")
         port = "" if endpoint.port == 22 else f":{endpoint.port}"
@@ -355,11 +379,9 @@ class DockerDriver:
     def _remove(self, container: Container) -> None:
         from docker.errors import NotFound
 
+        name = machine_name(container)
         # NotFound: another process has removed it.
-        with (
-            docker_errors(f"remove {container.name}", container.name),
-            contextlib.suppress(NotFound),
-        ):
+        with docker_errors(f"remove {name}", name), contextlib.suppress(NotFound):
             container.remove(force=True, v=True)
 
 
@@ -412,6 +434,17 @@ def _start_container(engine: Engine, plan: NodePlan, progress: Progress) -> Cont
         return start_new(engine, dataclasses.replace(plan, disk_limit=False), progress)
 
 
+def _with_other_name(cluster: ClusterSpec, name: str) -> ClusterSpec:
+    """Add or remove the prefix of a container's name. A lost state does not tell which is right."""
+    return dataclasses.replace(cluster, shared_names=cluster.shared_names ^ {name})
+
+
+def _is_machine(container: Container | None, cluster: ClusterSpec, name: str) -> bool:
+    if container is None:
+        return False
+    return container.labels.get(CLUSTER) == cluster.name and machine_name(container) == name
+
+
 def _address(network: Network, container: Container) -> str:
     return subnets.address(docker_network.subnet_of(network), int(container.labels[INDEX]))
 
@@ -422,7 +455,7 @@ def _machine(container: Container) -> Machine:
     if state is MachineState.STOPPED and container_state.get("OOMKilled"):
         detail = "killed: out of memory"
     return Machine(
-        name=container.labels.get(MACHINE, str(container.name)),
+        name=machine_name(container),
         index=int(container.labels.get(INDEX, 0)),
         state=state,
         driver=DockerDriver.name,

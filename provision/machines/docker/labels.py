@@ -10,6 +10,8 @@ from provision import __version__
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
+    from docker.models.containers import Container
+
     from provision.machines.driver import ClusterSpec
 
 CLUSTER = "provision.cluster"
@@ -26,6 +28,11 @@ def owner_labels(cluster: ClusterSpec) -> dict[str, str]:
     if cluster.identity:
         labels |= {IDENTITY: cluster.identity, WORKSPACE: str(cluster.workspace)}
     return labels
+
+
+def machine_name(container: Container) -> str:
+    """Return the name of a container's node. Its own name may start with that of the cluster."""
+    return str(container.labels.get(MACHINE, container.name))
 
 
 def require_owner(

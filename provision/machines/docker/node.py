@@ -29,6 +29,7 @@ _privileged_lock = threading.Lock()
 
 
 def volume_names(machine: str) -> list[str]:
+    """Return the names of a machine's volumes, given the name of its container."""
     return [f"{machine}-{suffix}" for suffix in VOLUMES]
 
 
@@ -56,6 +57,10 @@ class NodePlan:
     host: EngineHost
     publish_at: str | None
     disk_limit: bool
+
+    @property
+    def container_name(self) -> str:
+        return self.cluster.instance_name(self.spec.name)
 
 
 _IN_PROGRESS = ("is already in use by container", "volume is in use", "already in progress")
@@ -112,7 +117,7 @@ def _start(engine: Engine, plan: NodePlan, *, privileged: bool) -> Container:
     if plan.publish_at is None:
         return _start_published(engine, plan, {}, privileged=privileged)
     last_error = MachineError("cannot publish the node's ports", host=plan.spec.name)
-    for bindings in publishing.choices(plan.publish_at, plan.spec.name):
+    for bindings in publishing.choices(plan.publish_at, plan.container_name):
         try:
             return _start_published(engine, plan, bindings, privileged=privileged)
         except MachineError as error:
@@ -136,8 +141,8 @@ def _start_published(
     with docker_errors(f"create {name}", name):
         container = api.create_container(
             plan.image,
-            name=name,
-            hostname=name,
+            name=plan.container_name,
+            hostname=plan.spec.host_name or name,
             tty=True,  # provides /dev/console, so that systemd's messages are in the logs
             detach=True,
             stop_signal="SIGRTMIN+3",  # systemd shuts down on this signal
@@ -167,7 +172,7 @@ def host_config(
 ) -> dict[str, Any]:
     """Return the ``HostConfig`` of a node's container."""
     spec = plan.spec
-    volumes = zip(volume_names(spec.name), VOLUMES.values(), strict=True)
+    volumes = zip(volume_names(plan.container_name), VOLUMES.values(), strict=True)
     binds = [f"{volume}:{path}" for volume, path in volumes]
     if plan.host.modules:
         # Docker on the node loads modules such as ip_vs into the shared kernel.

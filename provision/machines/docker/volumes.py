@@ -33,13 +33,14 @@ def renew(engine: Engine, cluster: ClusterSpec, spec: MachineSpec) -> None:
 
 def exist(engine: Engine, cluster: ClusterSpec, machine: str) -> bool:
     """Return whether the volume with the data of a machine's Engine exists."""
-    return volume_names(machine)[0] in [v.name for v in _machine_volumes(engine, cluster, machine)]
+    name = volume_names(cluster.instance_name(machine))[0]
+    return name in [volume.name for volume in _machine_volumes(engine, cluster, machine)]
 
 
 def ensure(engine: Engine, cluster: ClusterSpec, spec: MachineSpec) -> None:
     """Create a machine's volumes. Those that have outlived its container keep their data."""
     check(engine, cluster, spec.name)
-    for name in volume_names(spec.name):
+    for name in volume_names(cluster.instance_name(spec.name)):
         with docker_errors(f"create volume {name}", spec.name):
             engine.client.volumes.create(name, labels=labels(cluster, spec))
 
@@ -67,7 +68,7 @@ def remove_orphans(engine: Engine, cluster: ClusterSpec, machines: Collection[st
 def _machine_volumes(engine: Engine, cluster: ClusterSpec, machine: str) -> Iterator[Volume]:
     from docker.errors import NotFound
 
-    for name in volume_names(machine):
+    for name in volume_names(cluster.instance_name(machine)):
         with docker_errors(f"look for volume {name}", machine):
             try:
                 volume = engine.client.volumes.get(name)
