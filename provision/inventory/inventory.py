@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from provision import deprecation, text_files
 from provision.errors import DataError, InventoryError, Location
@@ -15,6 +15,9 @@ from provision.inventory.model import Group, Host, InventoryData
 from provision.inventory.patterns import Matcher, split_pattern
 from provision.inventory.variable_files import VariableFolder
 from provision.inventory.vault import Vault
+
+if TYPE_CHECKING:
+    from provision.transport.target import Target
 
 VarsPlugins = Callable[[Path, Host | Group], list[tuple[str, Mapping[str, Any]]]]
 """Takes an inventory or playbook folder and a host or group, and returns layers of variables."""
@@ -33,6 +36,7 @@ class Inventory:
         sources: the inventory sources, as given to ``load_inventory``.
         hosts: the hosts by name, in the order of the sources.
         groups: the groups by name, including ``all`` and ``ungrouped``.
+        confined_to: the only machines to which playbooks connect, by name; None for any.
     """
 
     @deprecation.keywords(store="data")
@@ -48,6 +52,7 @@ class Inventory:
         self.hosts: dict[str, Host] = data.hosts
         self.groups: dict[str, Group] = data.groups
         self.vault = vault
+        self.confined_to: Mapping[str, Target] | None = None
         self._source_folders = [VariableFolder(folder, vault) for folder in folders]
         self._playbook_folders: list[VariableFolder] = []
         self._matcher = Matcher(self.hosts, self.groups)

@@ -86,7 +86,13 @@ class RunState:
         self._limited = inventory.limit(options.limit) if options.limit else None
         self.canceled = threading.Event()
         self.lock = threading.RLock()
-        self.connections = Connections(self.templar, options, self.is_implicit, self.warn)
+        self.connections = Connections(
+            self.templar,
+            options,
+            self.is_implicit,
+            self.warn,
+            getattr(inventory, "confined_to", None),
+        )
         self.contents = Contents(options.vault)
         self.batches = Batches()
         self.secrets = RunSecrets()

@@ -11,6 +11,7 @@ from provision.agent.spec import Param, Spec
 from provision.errors import TaskFailed
 from provision.playbook.model import Settings
 from provision.runner.connections import resolver
+from provision.runner.connections.confinement import confine
 from provision.runner.connections.resolver import Connection
 from provision.runner.context import Action, TaskContext
 from provision.runner.files.lookup import find
@@ -51,6 +52,7 @@ def run(context: TaskContext) -> Result:
         # context.scope has the connection variables of the delegate.
         scope = context.play.scope(context.host, context.task, context.extras)
         host = resolver.resolve(context.host, scope, Settings(), context.run.options)
+        host = confine(host, context.run.connections.confined_to)
     if host.target.connection != "local" and context.delegate != context.host:
         command += [f"--rsh={_rsync_words(_ssh(context, host.target, on_node))}"]
         become = context.connection.become

@@ -8,11 +8,12 @@ from typing import Any
 
 from provision.playbook.model import Settings
 from provision.runner.connections import resolver
+from provision.runner.connections.confinement import confine
 from provision.runner.connections.resolver import Connection
 from provision.runner.options import RunOptions
 from provision.templating import Scope, Templar, is_template
 from provision.transport import openssh
-from provision.transport.target import CommandRunner
+from provision.transport.target import CommandRunner, Target
 
 
 class Connections:
@@ -21,6 +22,7 @@ class Connections:
     Parameters:
         is_implicit: Returns whether a host is missing from the inventory.
         warn: Called once with the SSH options that have no effect.
+        confined_to: See ``Inventory``.
     """
 
     def __init__(
@@ -29,7 +31,9 @@ class Connections:
         options: RunOptions,
         is_implicit: Callable[[str], bool],
         warn: Callable[[str], None],
+        confined_to: Mapping[str, Target] | None = None,
     ) -> None:
+        self.confined_to = confined_to
         self._templar = templar
         self._options = options
         self._is_implicit = is_implicit
@@ -55,6 +59,7 @@ class Connections:
 
         Raises:
             InventoryError, PlaybookError: See ``resolver.resolve``.
+            Unreachable: See ``confine``.
         """
         keywords = tuple(getattr(settings, name) for name in resolver.KEYWORDS)
         key = (keywords, written)
@@ -72,6 +77,7 @@ class Connections:
         connection = resolver.resolve(
             host, variables, settings, self._options, implicit=implicit, find_plugin=_find_plugin
         )
+        connection = confine(connection, self.confined_to)
         if connection.target.plugin is not None:  # a plugin also reads other variables
             return connection
         if connection.target.ssh_arguments and not openssh.is_used(connection.target):

@@ -23,6 +23,7 @@ from provision.errors import ProvisionError
 from provision.inventory import Inventory
 from provision.located import VaultText
 from provision.runner.connections import resolver
+from provision.runner.connections.confinement import confine
 from provision.runner.options import RunOptions
 from provision.transport import openssh
 from provision.transport.target import Target
@@ -104,7 +105,10 @@ def _connections(
             variables = {**inventory.variables(host), **options.extra_vars}
             if _are_plain([variables[name] for name in resolver.NAMES if name in variables]):
                 implicit = bool(getattr(host, "implicit", False))
-                yield resolver.resolve(host.name, variables, settings, options, implicit=implicit)
+                wanted = resolver.resolve(
+                    host.name, variables, settings, options, implicit=implicit
+                )
+                yield confine(wanted, inventory.confined_to)
 
 
 def _is_predictable(play: Mapping[str, Any], options: RunOptions) -> bool:
