@@ -81,7 +81,12 @@
         labels: "{{ swarm_node_labels }}"
       delegate_to: "{{ swarm_manager }}"
       throttle: 1
+      register: swarm_node_update
       when: swarm_status.node | length > 0
+
+    - name: Undo what the inventory no longer has
+      ansible.builtin.include_tasks: inventory.yml
+      when: provision_inventory_settings is defined and swarm_status.node | length > 0
 
     - name: Wait until removed networks are gone
       community.docker.docker_host_info:

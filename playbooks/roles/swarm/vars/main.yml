@@ -55,3 +55,9 @@ swarm_leftover_networks: >-
 swarm_removed_networks: >-
   {{ swarm_leftover_networks | map(attribute='Name') | list | intersect(swarm_networks | map(attribute='name') | list)
      | difference(swarm_listed.networks | default([]) | reject('in', swarm_leftover_networks) | map(attribute='Name') | list) }}
+
+# What the cluster's inventory has set before and sets now, see tasks/inventory.yml.
+swarm_record_file: /var/lib/provision/swarm-inventory.json
+swarm_record: "{{ swarm_record_read.content | default('') | b64decode | default('{}', true) | from_json }}"
+swarm_inventory_labels: "{{ provision_inventory_settings.swarm_node_labels | default({}, true) }}"
+swarm_present_labels: "{{ swarm_node_update.node.Spec.Labels | default({}, true) | dict2items }}"
