@@ -102,7 +102,7 @@ def throwaway_cluster(
         file = replace(read_project_file(Path(project)), folder=Path(project).resolve())
     file, _ = declare(file, given)
     file = replace(file, variables={**file.variables, **_project(variables).variables})
-    values: dict[str, Any] = {**file.shape, **given}
+    values: dict[str, Any] = {**file.shape, **given, "machines": file.machines}
     with throwaway(workspace()) as cluster:
         yield _create(cluster.store, ClusterRequest(**values), driver or file.driver, file)
 

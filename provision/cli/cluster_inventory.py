@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import click
+
+from provision.cli.context import DEFAULT_CLUSTER, Settings
 from provision.cluster.inventories import passwords
-from provision.errors import DataError
+from provision.errors import DataError, ProvisionError, UsageError
+from provision.terminal import clean
 
 if TYPE_CHECKING:
+    from provision.cluster.cluster import Cluster
+    from provision.cluster.model.declaration import Declaration
     from provision.inventory import Inventory
 
 
@@ -31,7 +38,6 @@ def add_users_inventories(inventory: Inventory) -> None:
 def _complete(inventory: Inventory, workspace: Path, name: str) -> None:
     from provision.cluster.cluster import Cluster
     from provision.cluster.inventories import merged
-    from provision.cluster.model.inventory_file import renew_connections
 
     try:
         cluster = Cluster.open(workspace, name)
@@ -39,5 +45,49 @@ def _complete(inventory: Inventory, workspace: Path, name: str) -> None:
         return
     given = passwords.current()
     given.vault = given.vault or inventory.vault
-    renew_connections(inventory, cluster.endpoints, cluster.store.known_hosts)
-    merged.add_to(inventory, cluster.store, cluster.declaration)
+    cluster.set_connections(inventory)
+    if not cluster.store.imported.exists():
+        merged.add_to(inventory, cluster.store, cluster.declaration)
+        return
+    try:
+        merged.add_to(inventory, cluster.store, _with_projects_inventories(cluster))
+    except ProvisionError as error:  # A guest may have access to the nodes, but not to the vault.
+        warning = f"[WARNING]: continuing without the project's inventory: {error.message}"
+        click.echo(clean(warning), err=True)
+
+
+def _with_projects_inventories(cluster: Cluster) -> Declaration:
+    """Give an imported cluster the inventories that this folder's provision.yaml names for it."""
+    from provision.cluster.inventories import source
+    from provision.cluster.project.project_file import read_project_file
+
+    file, declaration = read_project_file(Path.cwd()), cluster.declaration
+    if (file.name or DEFAULT_CLUSTER) != cluster.name:
+        return declaration
+    paths: dict[str, str] = {}
+    for path in file.inventories:
+        paths |= dict.fromkeys(source.of_cluster(cluster.store, path).hosts, path)
+    nodes = (replace(node, inventory=paths.get(node.name, "")) for node in declaration.nodes)
+    return declaration.with_nodes(nodes)
+
+
+def has_inventory_machines(options: Settings) -> bool:
+    """Return whether the selected cluster exists, and has the machines of an inventory."""
+    from provision.machines.store import ClusterStore
+
+    try:
+        state = ClusterStore(options.workspace, options.cluster).read()
+    except ProvisionError:  # A playbook with an inventory of its own needs no cluster.
+        return False
+    nodes = state.declaration.get("nodes", ()) if state else ()
+    return any(node.get("is_inventory_machine") for node in nodes)
+
+
+def refuse_real_hosts(options: Settings, inventory: Inventory) -> None:
+    """Raise UsageError if --cluster names a rehearsal, but -i replaces its inventory."""
+    if options.named and inventory.confined_to is None and has_inventory_machines(options):
+        raise UsageError(
+            f"-i would lead away from the machines of cluster '{options.named}', to real hosts",
+            hint="omit -i to run on the machines, which have the groups and variables of their "
+            "inventory; or omit --cluster and PROVISION_CLUSTER",
+        )

@@ -43,6 +43,10 @@ _PLAYBOOK = {"site.yml": "templates/project/site.yml"}
 _FILES = {
     "playbook": _PLAYBOOK,
     "inventory": {"inventory.yml": "templates/project/inventory.yml"},
+    "machines": {
+        "inventory/hosts.ini": "templates/project/hosts.ini",
+        "inventory/group_vars/all.yml": "templates/project/all.yml",
+    },
     "github": {**_PLAYBOOK, ".github/workflows/cluster.yml": "templates/project/github.yml"},
     "gitlab": {**_PLAYBOOK, ".gitlab-ci.yml": "templates/project/gitlab.yml"},
     "jenkins": {**_PLAYBOOK, "Jenkinsfile": "ci/Jenkinsfile"},
@@ -57,7 +61,8 @@ _FILES = {
     "kinds",
     multiple=True,
     type=click.Choice(list(_FILES)),
-    help="Also write an inventory, a playbook, or a CI file that tests the playbook. Repeatable.",
+    help="Also write a playbook, an inventory of servers or of new machines, or a CI file that "
+    "tests the playbook. Repeatable.",
 )
 @click.option(
     "--join",
@@ -95,12 +100,19 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...], joi
         folder = re.sub(r"[^a-z0-9]+", "-", Path.cwd().name.lower())[:40].strip("-")
         name = name or settings(ctx).named
         names = [name] if name else [folder or DEFAULT_CLUSTER, settings(ctx).cluster]
+        if "machines" in kinds:  # The current cluster has other nodes.
+            names = names[:1]
         cluster = next(filter(None, map(_existing_cluster, names)), None)
-        declared = _settings_of(cluster) if cluster else {"name": names[0], **_DEFAULT_SETTINGS}
+        nodes = {"machines": "inventory"} if "machines" in kinds else _DEFAULT_SETTINGS
+        declared = _settings_of(cluster) if cluster else {"name": names[0], **nodes}
         _write(FILE, _declaration(declared))
         click.echo(f"editors can use its JSON Schema, {SCHEMA}")
     for path, source in copies.items():
-        _write(path, resource(source).read_text(encoding="utf-8"))
+        text = resource(source).read_text(encoding="utf-8")
+        # Existing jobs may run the shipped Jenkinsfile, so only its copies get this setting.
+        _write(path, text.replace("// environment {", "environment {"))
+    if "machines" in kinds and (cluster or not is_new):
+        click.echo(f"to create these machines, set `machines: inventory` in {FILE}")
     if cluster:
         click.echo(f"{FILE} has the settings of the existing cluster '{cluster.name}'")
         _settle_project(settings(ctx), cluster, join=join, is_named=bool(name))
@@ -179,7 +191,8 @@ def _declaration(declared: Mapping[str, Any]) -> str:
         line = dump_data({key: value}).rstrip()
         comment = _COMMENTS.get(key)
         lines.append(f"{line:<17} # {comment}" if comment else line)
-    examples = [example for key, example in _EXAMPLES.items() if key not in declared]
+    settled = {*declared, *(("managers", "servers") if "machines" in declared else ())}
+    examples = [example for key, example in _EXAMPLES.items() if key not in settled]
     return "\n".join(lines) + "\n" + "".join(examples)
 
 
@@ -199,7 +212,7 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
     managers = len(declaration.managers)
     if managers % 2 and managers != default_managers(len(declaration.nodes)):
         values["managers"] = managers
-    if declaration.numbered:
+    if declaration.created_by_up:
         defaults = declaration.defaults
         images = {node.image or defaults.image for node in declaration.numbered}
         image = images.pop() if len(images) == 1 else None
@@ -219,6 +232,9 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
     }
     texts = (_server_text(node) for node in declaration.servers if not node.is_numbered)
     values["servers"] = list(dict.fromkeys(filter(None, texts)))
+    if declaration.inventory_machines:
+        values |= {"servers": [], "managers": None}
+        values["machines"] = _server_text(declaration.inventory_machines[0])
     values["consul"] = {"secure": False} if declaration.insecure_consul else {}
     values["consul"] |= {} if declaration.has_consul else {"enabled": False}
     switches = {

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.ansible_cfg import ansible_settings
-from provision.cli.cluster_inventory import add_users_inventories
+from provision.cli.cluster_inventory import add_users_inventories, has_inventory_machines
 from provision.cli.context import Settings, common_options, settings
 from provision.cli.operation import open_cluster
 from provision.cli.variables import extra_vars_option, parse_extra_vars
@@ -45,7 +45,8 @@ def default_sources(options: Settings) -> list[str]:
     """Return the inventory for commands without -i.
 
     With --cluster, this is the cluster's inventory. Otherwise the inventory in ansible.cfg has
-    priority. Without a cluster, the list is empty, and only localhost is available.
+    priority, except over a rehearsal, whose real hosts it may name. Without a cluster, the list is
+    empty, and only localhost is available.
 
     Raises:
         UsageError: the cluster named by --cluster does not exist.
@@ -55,7 +56,7 @@ def default_sources(options: Settings) -> list[str]:
 
     if not options.named:
         configured_sources = ansible_settings().get("inventory")
-        if configured_sources:
+        if configured_sources and not has_inventory_machines(options):
             return list(configured_sources)
         if options.cluster not in ClusterStore.names(options.workspace):
             from provision.cluster.cluster import no_such_cluster

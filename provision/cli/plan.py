@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 import json
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -63,12 +62,12 @@ def up_arguments(
     ctx: click.Context, options: Mapping[str, Any]
 ) -> tuple[ClusterRequest, dict[str, Any]]:
     """Return the request and the keyword arguments that the functions ``up`` and ``plan`` share."""
+    from provision.cli.machine_source import applicable_project
     from provision.machines.store import ClusterStore
 
-    project, shape = settings(ctx).project, dict(options)
-    if shape["servers"]:  # They replace those of provision.yaml.
-        project = dataclasses.replace(project, servers=())
-    settings(ctx).passwords.is_adopting = bool(shape["servers"] or project.servers)
+    project, shape = applicable_project(settings(ctx), options), dict(options)
+    is_named_by_file = project.exists and bool(settings(ctx).file.sources)
+    settings(ctx).passwords.is_adopting = bool(shape["servers"]) or is_named_by_file
     driver_options = pairs(shape.pop("driver_options"), "--driver-option")
     arguments = {
         "driver": shape.pop("driver") or project.driver,
@@ -139,15 +138,16 @@ def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]
         if any(effect.loses_data for effect in plan.effects):
             remarks += "; it asks before it deletes data that is in use"
         commands.append((command, f"apply these changes{remarks}"))
-    commands += [
-        (f"provision node remove {name}", "remove the server from the cluster; its data stays")
-        for name in plan.nodes("undeclared")
-    ]
+    for name in plan.nodes("undeclared"):
+        outcome = "destroy its machine; it asks before it deletes data that is in use"
+        if not plan.new.node(name).is_inventory_machine:
+            outcome = "remove the server from the cluster; its data stays"
+        commands.append((f"provision node remove {name}", outcome))
     if options["no_install"]:
         return commands
     if plan.old is None:
         commands.append(forming_step(("consul", "swarm") if has_consul else ("swarm",)))
-    elif plan.nodes("update"):
+    elif plan.nodes("update") or plan.nodes("reset"):
         parts = "Consul and the swarm" if has_consul else "the swarm"
         commands.append(("provision bootstrap", f"update {parts}"))
     elif has_consul and not plan.old.has_consul:
@@ -168,7 +168,8 @@ def show_whole(name: str, plan: Plan) -> None:
         paragraph(str(effect))
     if plan.old and any((c.verb, c.program) == ("restart", "docker") for c in plan.changes):
         paragraph(RESTART_NOTE)
-    for line in (*plan.addresses, *(f"warning: {text}" for text in plan.warnings)):
+    notes = (f"note: {text}" for text in plan.notes)
+    for line in (*plan.addresses, *notes, *(f"warning: {text}" for text in plan.warnings)):
         paragraph(clean(str(line)))
 
 
@@ -181,13 +182,13 @@ def show(name: str, plan: Plan) -> None:
         click.echo("nothing would change")
         return
     verbs_by_phase = {
-        "Inventory": ("apply",),
+        "Inventory": ("apply", "reset"),
         "Leaving nodes": ("promote", "demote", "remove"),
         "Machines": ("create", "adopt", "start", "resize"),
         plan.software: ("configure", "restart"),
         "Bootstrap": ("update",),
         "Versions": ("version",),
-        "Servers": ("undeclared",),
+        "Other nodes" if plan.new.inventory_machines else "Servers": ("undeclared",),
     }
     rows = [
         (title, change.verb, change.node, change.details)
@@ -236,6 +237,7 @@ def _document(name: str, plan: Plan) -> dict[str, Any]:
             for server in plan.addresses
         },
         "warnings": list(plan.warnings),
+        "notes": list(plan.notes),
         "refused": {server: error.message for server, error in plan.failures.items()},
         "effects": [
             {

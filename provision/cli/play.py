@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings
+from provision.cli.cluster_inventory import refuse_real_hosts
 from provision.cli.connection_options import (
     connection_options,
     passwords,
@@ -204,6 +205,7 @@ def command(
         listing.show(reader.playbooks(), hosts=list_hosts, tasks=list_tasks, tags=list_tags)
         _show_findings(reader.deferred)
         return 0
+    refuse_real_hosts(common, inventory)
     values.update(password=given.password, become_password=given.become_password)
     values.update(passwords(values))
     from provision.cluster.project.workspace import pending_handlers_file

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings
+from provision.cli.cluster_inventory import refuse_real_hosts
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.inventory import configured_inventory, default_sources, sources_option
 from provision.cli.variables import extra_vars_option, parse_extra_vars
@@ -87,6 +88,7 @@ def command(
     variables = parse_extra_vars(extra_vars, vault)
     selected_sources = list(sources) or default_sources(common)
     inventory = configured_inventory(selected_sources, vault=vault)
+    refuse_real_hosts(common, inventory)
     if not inventory.match(pattern):
         # Without an inventory, there was already a warning with a hint.
         hint = "run `provision inventory --graph` to list the hosts" if selected_sources else None

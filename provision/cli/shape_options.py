@@ -48,6 +48,17 @@ AUTOLOCK_HELP = (
 
 _OPTIONS = (
     click.argument("servers", nargs=-1, metavar="[SERVER]..."),
+    click.option(
+        "--create",
+        is_flag=True,
+        default=None,
+        help="Create a machine for each node of the inventory, and contact none of its hosts.",
+    ),
+    click.option(
+        "--limit",
+        metavar="PATTERN",
+        help="Create only these hosts of the inventory. [default: unchanged; all in a new cluster]",
+    ),
     click.option("--nodes", type=int, metavar="N", help="Number of nodes. [default: 3]"),
     click.option(
         "--managers",
@@ -136,6 +147,9 @@ def request_from(
     values = {**project.shape, **{key: v for key, v in options.items() if v is not None}}
     servers = values.pop("servers", ()) or project.servers
     values["node_releases"] = pairs(values.get("node_releases", ()), "--node-release")
+    values.pop("create", None)
+    if project.machines:
+        return ClusterRequest(**values, machines=project.machines)
     return ClusterRequest(**values, named=read_servers(servers, store) if servers else ())
 
 

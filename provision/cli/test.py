@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -16,6 +16,9 @@ from provision.cli.output import steps
 from provision.cli.variables import extra_vars_option
 from provision.errors import ProvisionError, UsageError
 from provision.terminal import clean
+
+if TYPE_CHECKING:
+    from provision.cluster.project.project_file import ProjectFile
 
 
 @click.command("test", context_settings={"ignore_unknown_options": True})
@@ -27,6 +30,11 @@ from provision.terminal import clean
     type=click.IntRange(1),
     metavar="N",
     help="Number of nodes. [default: as in provision.yaml, or 3]",
+)
+@click.option(
+    "--like",
+    metavar="INVENTORY",
+    help="Create the nodes of this inventory, or of provision.yaml, and contact none of its hosts.",
 )
 @click.option("--plain", is_flag=True, help="Create nodes without Docker and Consul.")
 @click.option(
@@ -98,6 +106,7 @@ def command(
     on: str | None,
     reports: Path,
     extra_vars: tuple[str, ...],
+    like: str | None = None,
 ) -> None:
     """Test a playbook, role or scenario on new nodes.
 
@@ -117,6 +126,7 @@ def command(
     import tempfile
 
     from provision.cli.ansible_cfg import AS_ANSIBLE, read_settings
+    from provision.cli.cluster_inventory import has_inventory_machines
     from provision.cli.testing import inputs, runners, scenario_options
     from provision.cli.testing.commands import ClusterCommands
     from provision.machines.places import PENDING_HANDLERS_FILE, cluster_folder
@@ -175,11 +185,25 @@ def command(
     if has_tests and not test_paths:
         notes.append("there are no tests for nodes; add a file such as tests/test_web.py")
     selection: AbstractContextManager[Settings]
-    if on is None:
+    if on is None or like is not None:
         inputs.refuse_other_machines(given, playing, creating)
-        selection = _throwaway_cluster(given, creating, notes, keep_on_failure=keep_on_failure)
+        if scenario and like is None:  # Its platforms replace the project's machines.
+            given.file = replace(given.file, machines="")
+        project, omissions = inputs.declaration(given, like, on, creating)
+        notes += omissions
     else:
-        selection = _kept_cluster(replace(given, named=on))
+        project = None
+    has_machines = bool(creating["create"] or (project and project.machines))
+    if on is None:
+        assert project is not None
+        selection = _throwaway_cluster(given, project, notes, keep_on_failure=keep_on_failure)
+    else:
+        has_machines |= has_inventory_machines(replace(given, named=on))
+        selection = _kept_cluster(replace(given, named=on), project)
+    if has_machines:
+        inputs.refuse_unconfined(
+            uses_ansible=runner == runners.ANSIBLE, has_scenario=bool(scenario)
+        )
 
     configured = read_settings(os.environ | (scenario.variables if scenario else {}), warn=False)
     with selection as common, stages.own_folder(reports, common.cluster) as folder:
@@ -214,26 +238,26 @@ def command(
 
 
 @contextmanager
-def _kept_cluster(common: Settings) -> Iterator[Settings]:
+def _kept_cluster(common: Settings, project: ProjectFile | None) -> Iterator[Settings]:
     """Select a cluster that stays, even if it was the throwaway cluster of a killed test."""
     from provision.cluster.commands.throwaway import end_lease
     from provision.machines.store import ClusterStore
 
+    if project:
+        common.file = replace(project, name=common.named)
     end_lease(ClusterStore(common.workspace, common.cluster))
     yield common
 
 
 @contextmanager
 def _throwaway_cluster(
-    given: Settings, up_options: Mapping[str, Any], notes: list[str], *, keep_on_failure: bool
+    given: Settings, project: ProjectFile, notes: list[str], *, keep_on_failure: bool
 ) -> Iterator[Settings]:
-    """Select and declare a new cluster for the block. Add the settings it omits to ``notes``."""
-    from provision.cluster.commands.throwaway import declare, throwaway
+    """Select and declare a new cluster for the block. It may add to ``notes``."""
+    from provision.cluster.commands.throwaway import throwaway
     from provision.cluster.project.workspace import workspace
     from provision.machines.docker.guests import recorded
 
-    project, omissions = declare(given.file, up_options)
-    notes += omissions
     if given.named:
         notes.append(f"the test does not use cluster {given.named}")
     with throwaway(workspace(), _announce_removal) as cluster:
@@ -242,7 +266,9 @@ def _throwaway_cluster(
         try:
             yield common
         except ProvisionError:
-            names = [*recorded(cluster.store), *["1"] * cluster.store.state_file.exists()]
+            names = [*recorded(cluster.store)]
+            if state := cluster.store.read():
+                names += list(state.machines)[:1] if project.machines else ["1"]
             cluster.is_kept = keep_on_failure and bool(names)
             if cluster.is_kept:
                 _show_kept(common.cluster, names)

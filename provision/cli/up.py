@@ -38,7 +38,8 @@ def command(ctx: click.Context, /, **options: Any) -> None:
     `-e ansible_user=USER` changes the login of the running machines that provision has created.
 
     A SERVER is an existing server, as [user@]host[:port], or an Ansible inventory. The groups and
-    variables of an inventory apply to this and all later commands.
+    variables of an inventory apply to this and all later commands. With --create, its nodes become
+    new machines, which machine_cpus, machine_memory, machine_disk and machine_release size.
     """
     _show(bring_up(ctx, options), installed=not options["no_install"])
 

@@ -189,18 +189,33 @@ class Cluster:
     def use_settings(self, project: ProjectFile | None, extra: Mapping[str, Any] | None) -> None:
         """Use a ``provision.yaml`` and the variables of ``-e`` in this command only."""
         self.project = project or ProjectFile()
+        if self.project.variables and self.declaration.inventory_machines:
+            from provision.cluster.inventories import merged
+
+            kept = merged.for_machines(self.store, self.declaration, self.project.variables)
+            self.project = dataclasses.replace(self.project, variables=kept)
         self.variables = {**self.project.variables, **(extra or {})}
 
     def inventory(self) -> Inventory:
         """Load the inventory. A ``provision.yaml`` replaces the variables of an earlier one."""
         from provision.cluster.inventories import merged
-        from provision.cluster.model.inventory_file import renew_connections
 
         inventory = merged.load(self.store, self.declaration)
-        renew_connections(inventory, self.endpoints, self.store.known_hosts)
+        self.set_connections(inventory)
         if self.project.exists:
             inventory.ignore_file(variables_file(self.store))
         return inventory
+
+    def set_connections(self, inventory: Inventory) -> None:
+        """Update how playbooks connect. On an inventory's machines, they reach no other host."""
+        from provision.cluster.model.inventory_file import renew_connections
+
+        renew_connections(inventory, self.endpoints, self.store.known_hosts)
+        if self.declaration.inventory_machines:
+            inventory.confined_to = {
+                name: target(name, endpoint, self.store.known_hosts)
+                for name, endpoint in self.endpoints.items()
+            }
 
     def save(self) -> None:
         """Write the state and the files that are generated from it, such as the inventory."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import names
 from provision.cluster.inventory_cache import cached
-from provision.errors import TemplateError
+from provision.errors import Location, TemplateError
 
 if TYPE_CHECKING:
     from provision.inventory import Host, Inventory
@@ -74,6 +74,13 @@ def written_variables(cluster: Cluster, name: str) -> dict[str, Any]:
     """Return the variables of ``declared_variables`` without rendering or decrypting values."""
     inventory, host = _find(cluster, name)
     return {**inventory.variables(host), **cluster.variables}
+
+
+def place_of(cluster: Cluster, name: str, variable: str) -> Location | None:
+    """Return where the inventories set a variable of a node."""
+    from provision.cluster.inventories import source
+
+    return source.place_of(*_find(cluster, name), variable)
 
 
 def setting(cluster: Cluster, name: str, variable: str, default: Any = None) -> Any:

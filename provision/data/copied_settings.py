@@ -7,25 +7,19 @@ from contextlib import suppress
 
 import yaml
 
-from provision.cluster.commands.throwaway import ADDRESS_VARIABLES, JOIN_KEYS
 from provision.cluster.inventories import passwords
+from provision.cluster.inventories.links import (
+    ADDRESS_VARIABLES,
+    CLUSTER_ADDRESSES,
+    JOIN_KEYS,
+    JOINS,
+)
 from provision.cluster.inventories.names import DECLARED, GENERATED
 from provision.data.saved_cluster import SavedCluster
 from provision.errors import DataError
 from provision.inventory.vault import is_encrypted
 
-_LINKS = frozenset(
-    {
-        *ADDRESS_VARIABLES,
-        *JOIN_KEYS,
-        "cluster_address",
-        "cluster_listen_address",
-        "docker_cluster_store",
-        "swarm_advertise_address",
-        "swarm_data_path_address",
-        "swarm_listen_address",
-    }
-)
+_LINKS = frozenset({*ADDRESS_VARIABLES, *CLUSTER_ADDRESSES, *JOIN_KEYS})
 """The keys with which a copy would configure or join the original, whose secrets it has."""
 
 _PREFIXES = (
@@ -116,6 +110,10 @@ def _edited(
 def _remove_links(mapping: yaml.MappingNode) -> set[str]:
     """Search all levels, because consul_extra_config may refer to a variable of the user's."""
     removed = _keep(mapping, lambda name, _: name not in _LINKS)
+    for _, value in mapping.value:
+        if isinstance(value, yaml.ScalarNode):  # It may be HCL.
+            removed.update(JOINS.findall(value.value))
+            value.value = JOINS.sub("", value.value)
     inner = (value for _, value in mapping.value if isinstance(value, yaml.MappingNode))
     return removed.union(*map(_remove_links, inner))
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 
-from provision.errors import UsageError
 from provision.machines import driver
 from tests.simulator.machines import Machine
 
@@ -20,7 +19,7 @@ class Driver:
 
     def check_prepare(self, cluster, specs, replaced=()):
         if (self.lab.folder / "full").exists():
-            raise UsageError("the machines do not fit on this host")
+            raise driver.DoesNotFit("the machines do not fit on this host")
 
     def prepare(self, cluster, specs, progress):
         self.check_prepare(cluster, specs)
@@ -45,7 +44,7 @@ class Driver:
                 m.name, m.index, driver.MachineState("running" if m.is_on else "stopped"), self.name
             )
             for m in list(self.lab.machines.values())
-            if m.name.startswith(cluster.name)
+            if m.name.startswith(cluster.name) or m.name in cluster.shared_names
         ]
 
     def start(self, cluster, name):

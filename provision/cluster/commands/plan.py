@@ -28,7 +28,7 @@ from provision.cluster.survey.look import (
     with_disks,
 )
 from provision.errors import ProvisionError
-from provision.machines.driver import Progress
+from provision.machines.driver import DoesNotFit, Progress
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 
@@ -73,5 +73,6 @@ def _despite(snapshot: Snapshot, obstacle: ProvisionError) -> Plan:
         effects.refuse_stranded(survey, leaving)
         losses = effects.of_removal(survey, leaving)
         losses += saved_volumes.of_removal(present.store, leaving)
-    warnings = [*result.warnings, f"`up` would refuse this plan: {obstacle.message}"]
+    advice = f"; {obstacle.hint}" if isinstance(obstacle, DoesNotFit) else ""
+    warnings = [*result.warnings, f"`up` would refuse this plan: {obstacle.message}{advice}"]
     return replace(result, effects=[*losses, *result.effects], warnings=warnings)

@@ -17,6 +17,7 @@ from typing import Any
 
 from provision.cluster.commands.down import down
 from provision.cluster.connections.each_machine import wait_for_interrupted_machines
+from provision.cluster.inventories.links import ADDRESS_VARIABLES, CONSUL_CONFIG, JOIN_KEYS, JOINS
 from provision.cluster.model.request import DEFAULT_NODES
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.errors import MachineError, ProvisionError
@@ -24,11 +25,7 @@ from provision.machines.filelock import file_lock
 from provision.machines.store import ClusterStore
 from provision.terminal import clean
 
-ADDRESS_VARIABLES = ("ansible_host", "ansible_ssh_host", "ansible_connection")
-"""The variables that can send a node's tasks to another machine."""
-
 _OTHER_SERVERS = ("consul_statsd_address", "docker_cluster_store", *ADDRESS_VARIABLES)
-JOIN_KEYS = ("retry_join", "retry_join_wan", "start_join", "start_join_wan", "primary_gateways")
 _ENGINE_OPTIONS = ("engine", "engine-certificates")
 _TERMINATION = (signal.SIGTERM, signal.SIGHUP)
 _LEASES = "throwaways"
@@ -151,24 +148,41 @@ def declare(file: ProjectFile, options: Mapping[str, Any]) -> tuple[ProjectFile,
     omitted = ["servers"] if file.servers else []
     omitted += ["subnet"] if shape.pop("subnet", None) else []
     omitted += [key for key in _OTHER_SERVERS if variables.pop(key, None)]
-    if isinstance(config := variables.get("consul_extra_config"), Mapping):
+    if isinstance(config := variables.get(CONSUL_CONFIG), Mapping):
         omitted += [key for key in JOIN_KEYS if key in config]
-        variables["consul_extra_config"] = {k: v for k, v in config.items() if k not in JOIN_KEYS}
+        variables[CONSUL_CONFIG] = {k: v for k, v in config.items() if k not in JOIN_KEYS}
+    elif isinstance(config, str):
+        omitted += JOINS.findall(config)
+        variables[CONSUL_CONFIG] = JOINS.sub("", config)
     is_static = file.driver == "static" or (bool(file.servers) and file.driver is None)
     driver_options = {} if is_static else dict(file.driver_options)
     omitted += [key for key in _ENGINE_OPTIONS if driver_options.pop(key, None)]
 
-    shape["nodes"] = options.get("nodes") or shape.get("nodes") or DEFAULT_NODES
-    if shape.get("managers", 0) > shape["nodes"]:
-        shape.pop("managers", None)
+    machines = "" if options.get("nodes") else file.machines
+    omitted += ["machines"] if machines != file.machines else []
+    if not machines:
+        shape["nodes"] = options.get("nodes") or shape.get("nodes") or DEFAULT_NODES
+        if shape.get("managers", 0) > shape["nodes"]:
+            shape.pop("managers", None)
     if options.get("release") or options.get("image"):
         shape = {key: value for key, value in shape.items() if key not in ("release", "image")}
     declaration = replace(
         file,
         shape=shape,
         servers=(),
+        machines=machines,
         driver=None if is_static else file.driver,
         driver_options=driver_options,
         variables=variables,
     )
     return declaration, [f"the test does not use `{key}` of {FILE}" for key in omitted]
+
+
+def like(file: ProjectFile, inventory: str, options: Mapping[str, Any]) -> ProjectFile:
+    """Return the settings of provision.yaml with the machines of an inventory."""
+    declaration, _ = declare(replace(file, machines=inventory), {**options, "nodes": None})
+    shape = dict(declaration.shape)
+    if options.get("limit") or not file.names_inventory(inventory):
+        shape = {key: value for key, value in shape.items() if key not in ("nodes", "managers")}
+    # The plan of `up` drops and lists the variables that lead to real hosts.
+    return replace(declaration, shape=shape, variables=file.variables)

@@ -6,12 +6,14 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
-from provision.cluster.inventories import names, passwords, source
+from provision.cluster.inventories import names, passwords, rehearsal, source
 from provision.cluster.inventories.logins import first_inventory
 from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.inventory import Host, Inventory, load_inventory
 from provision.inventory.inventory import Layers
+from provision.inventory.model import merge_variables
 from provision.inventory.vault import HEADER, is_encrypted
+from provision.located import trust
 from provision.machines.store import ClusterStore
 from provision.runner.connections import resolver
 
@@ -19,6 +21,8 @@ _DEFAULTS = frozenset(
     {"group all (inventory)", "00-reclaimed.yml", "adopted_consul.yml", "proxies.yml"}
 )
 """The layers of the cluster's inventory with values that provision has found or chosen itself."""
+
+_GENERATED_LAYER = "the cluster"
 
 _LEFT_OUT = (resolver.NAMES - names.PASSWORDS) | names.GENERATED | names.DECLARED
 """The cluster's own inventory has the valid values of these variables."""
@@ -46,18 +50,70 @@ def add_to(inventory: Inventory, store: ClusterStore, declaration: Declaration) 
     sources = read_all(store, declaration)
     if not sources:
         return
-    _add_groups(inventory, declaration, sources)
     base = {node.name: layers_of(node, sources) for node in declaration.nodes}
+    labels = {node.name: node.labels for node in declaration.nodes}
+    first = next(iter(sources.values()))
+    real_hosts = rehearsal.real_hosts(first) if declaration.inventory_machines else None
+    _add_groups(inventory, declaration, sources)
 
     def with_base(host: Host, own: Layers) -> Layers:
         theirs = base.get(host.name, [])
-        given = {name for _, variables in theirs for name in variables}
-        return theirs + [
-            (label, _without(variables, given) if Path(label).name in _DEFAULTS else variables)
-            for label, variables in own
-        ]
+        if real_hosts:
+            theirs, own = _without_links(real_hosts, store, host, theirs, own)
+        given = _combined(theirs, merges=inventory.merges)
+        layers = list(theirs)
+        if host.name in base:
+            kept = {name: given[name] for name in names.KEPT_BY_SWARM if name in given}
+            layers.append((_GENERATED_LAYER, {"provision_inventory_settings": kept}))
+        for label, variables in own:
+            if Path(label).name in _DEFAULTS:
+                layers.append((label, _without(variables, given)))
+            elif variables is host.vars and labels.get(host.name) and given.get(names.LABELS):
+                layers.append((label, _with_both_labels(variables)))
+            else:
+                layers.append((label, variables))
+        return layers
 
     inventory.change_layers(with_base)
+
+
+def _without_links(
+    real_hosts: rehearsal.RealHosts, store: ClusterStore, host: Host, theirs: Layers, own: Layers
+) -> tuple[Layers, Layers]:
+    """Return both lists of layers without the user's variables that lead to real hosts.
+
+    The layers of the cluster's inventory include the group_vars and host_vars beside a playbook.
+    """
+    folder = store.directory.resolve()
+
+    def is_users(label: str) -> bool:
+        return not label.endswith("(inventory)") and not Path(label).resolve().is_relative_to(
+            folder
+        )
+
+    beside_playbook = {label: variables for label, variables in own if is_users(label)}
+    users_variables = _combined([*theirs, *beside_playbook.items()])
+    dropped = real_hosts.links(real_hosts.rendered(host, users_variables))
+    theirs = [(label, rehearsal.without(variables, dropped)) for label, variables in theirs]
+    own = [
+        (label, rehearsal.without(variables, dropped) if label in beside_playbook else variables)
+        for label, variables in own
+    ]
+    return [*theirs, (_GENERATED_LAYER, {"cluster_is_created": True})], own
+
+
+def _with_both_labels(variables: Mapping[str, Any]) -> dict[str, Any]:
+    """Let the labels of `node label` add to those of the inventory, which may be a template."""
+    template = "{{ provision_inventory_settings.swarm_node_labels | combine(provision_labels) }}"
+    stored = variables.get(names.LABELS, {})
+    return {**variables, "provision_labels": stored, names.LABELS: trust(template)}
+
+
+def _combined(layers: Layers, *, merges: bool = False) -> dict[str, Any]:
+    combined: dict[str, Any] = {}
+    for _, variables in layers:
+        combined = merge_variables(combined, variables) if merges else {**combined, **variables}
+    return combined
 
 
 def add_planned_nodes(inventory: Inventory, store: ClusterStore, declaration: Declaration) -> None:
@@ -125,6 +181,14 @@ def layers_of(node: DeclaredNode, sources: Mapping[str, Inventory]) -> Layers:
     if own is not None:
         layers += layers_in(own)
     return [(label, _without(variables, _LEFT_OUT)) for label, variables in layers]
+
+
+def for_machines(
+    store: ClusterStore, declaration: Declaration, variables: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return the variables of provision.yaml without those that lead to real hosts."""
+    inventory = next(iter(read_all(store, declaration).values()), None) or load_inventory([])
+    return rehearsal.without(variables, rehearsal.real_hosts(inventory).links(variables))
 
 
 def encrypted_names(store: ClusterStore, declaration: Declaration) -> set[str]:

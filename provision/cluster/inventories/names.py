@@ -30,6 +30,10 @@ SWITCHES = {
 """Maps variables to the fields of the declaration that `up` sets from them."""
 
 AVAILABILITY = "swarm_availability"
+LABELS = "swarm_node_labels"
+
+KEPT_BY_SWARM = (LABELS, "swarm_certificate_hours", "swarm_task_history")
+"""The settings that stay in the swarm without their variables, unless the role undoes them."""
 
 GENERATED = frozenset(
     {

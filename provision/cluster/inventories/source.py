@@ -13,6 +13,7 @@ from provision.cluster.inventories import passwords
 from provision.errors import Location, ProvisionError, UsageError
 from provision.inventory import Host, Inventory, load_inventory
 from provision.inventory.vault import Vault
+from provision.located import location_of
 from provision.machines.store import ClusterStore
 
 if TYPE_CHECKING:
@@ -61,6 +62,15 @@ def without_excerpts() -> Iterator[None]:
     except ProvisionError as error:
         error.at = error.at and Location(str(error.at))
         raise
+
+
+def place_of(inventory: Inventory, host: Host, variable: str) -> Location | None:
+    """Return where the value that a host has for a variable is written."""
+    for label, variables in reversed(inventory.layers(host)):
+        for name, value in variables.items():
+            if name == variable:
+                return location_of(name) or location_of(value) or Location(label)
+    return None
 
 
 def scope_of(

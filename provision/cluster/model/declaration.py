@@ -179,6 +179,11 @@ class Declaration:
             )
         if not self.managers:
             raise UsageError("a cluster needs a manager", hint="set managers to at least 1")
+        # In an imported cluster, all machines count as servers.
+        has_machines = any(not node.is_server for node in self.inventory_machines)
+        has_servers = any(not (n.is_inventory_machine or n.is_numbered) for n in self.servers)
+        if has_machines and has_servers:
+            raise no_servers_error()
 
     @classmethod
     def load(cls, values: Mapping[str, Any], *, has_consul: bool = True) -> Declaration:
@@ -217,6 +222,11 @@ class Declaration:
     @property
     def inventory_machines(self) -> list[DeclaredNode]:
         return [node for node in self.nodes if node.is_inventory_machine]
+
+    @property
+    def created_by_up(self) -> list[DeclaredNode]:
+        """Return the nodes that `up` creates with the cluster's driver."""
+        return [node for node in self.nodes if node.is_numbered or node.is_inventory_machine]
 
     @property
     def shared_names(self) -> frozenset[str]:
@@ -298,7 +308,7 @@ class Declaration:
             UsageError: the release does not exist, or the node is a named machine.
         """
         codename, node = release(text), self.node(name)
-        if not node.is_numbered:
+        if not (node.is_numbered or node.is_inventory_machine):
             raise UsageError(
                 f"the release of {name} cannot be selected, because it is not a numbered node",
                 hint="run `provision machine create --image` to select the image of a named "
@@ -325,6 +335,15 @@ def with_each_node(
     declaration = Declaration.load(state.declaration)
     changed = declaration.with_nodes(map(change, declaration.nodes))
     return dataclasses.replace(state, declaration=changed.for_state())
+
+
+def no_servers_error() -> UsageError:
+    """Return the error for a cluster that would have both servers and an inventory's machines."""
+    return UsageError(
+        "the cluster creates the machines of an inventory, so it cannot have existing servers",
+        hint="add --create to apply an inventory to these machines, or select the cluster of the "
+        "servers with --cluster NAME",
+    )
 
 
 def impossible_node_count(count: int) -> UsageError:

@@ -31,7 +31,15 @@ MAX_MANAGERS = 7
 https://docs.docker.com/engine/swarm/admin_guide/#add-manager-nodes-for-fault-tolerance"""
 
 _SIZE = ("cpus", "memory", "disk")
-_SETTINGS = ("subnet", "has_consul", "insecure_consul", "drain_managers", "autolock")
+_SETTINGS = (
+    "subnet",
+    "has_consul",
+    "insecure_consul",
+    "drain_managers",
+    "autolock",
+    "limit",
+    "machine_overrides",
+)
 _IMAGE_SUFFIXES = (".box", ".qcow2", ".img", ".raw", ".vmdk", ".vdi")
 _CHECKSUM = "#sha"
 """The beginning of the checksum that may follow an image, as in ``#sha256=HEX``."""
@@ -54,6 +62,8 @@ class ClusterRequest:
         availability, labels: map the names of nodes to their values; see ``DeclaredNode``.
         subnet, has_consul, insecure_consul, drain_managers, autolock: see ``Declaration``.
         can_resize: whether the driver can change the CPUs and the memory of existing machines.
+        machines: the path of an inventory whose nodes become machines. `up` adds them to ``named``.
+        limit, machine_overrides: see ``Declaration``. An empty value ends an override.
     """
 
     nodes: int | None = None
@@ -76,6 +86,9 @@ class ClusterRequest:
     drain_managers: bool | None = None
     autolock: bool | None = None
     can_resize: bool = False
+    machines: str = ""
+    limit: str | None = None
+    machine_overrides: Mapping[str, str] | None = None
 
     @property
     def selects_releases(self) -> bool:
@@ -100,7 +113,7 @@ def apply(
         UsageError: the result is impossible, or would change existing machines.
     """
     existing = present if has_machines else None
-    defaults = _defaults(request, present, existing)
+    defaults = node_defaults(request, present, existing)
     numbered = _numbered_nodes(request, cluster, present, existing, defaults)
     if (total := len(numbered) + len(request.named)) > MAX_NODES:
         raise impossible_node_count(total)
@@ -172,9 +185,10 @@ def _given(source: object, names: Sequence[str]) -> dict[str, Any]:
     return {name: value for name in names if (value := getattr(source, name, None)) is not None}
 
 
-def _defaults(
+def node_defaults(
     request: ClusterRequest, present: Declaration | None, existing: Declaration | None
 ) -> NodeDefaults:
+    """Return the size of new nodes. ``existing`` is ``present`` if it has machines."""
     defaults = present.defaults if present else NodeDefaults()
     image = defaults.image
     if request.image is not None:

@@ -1,4 +1,4 @@
-"""Change the CPUs and the memory of existing numbered nodes, if their driver can.
+"""Change the CPUs and the memory of the nodes that `up` has created, if their driver can.
 
 Containers and stopped machines change in place. Running VMs restart, one at a time.
 """
@@ -51,15 +51,16 @@ def changes(cluster: Cluster, machines: Sequence[Machine], request: ClusterReque
     """Return a change for each machine that does not have the requested size.
 
     The machines are compared, and not the stored declaration, so that an interrupted command can
-    be run again. Without a requested size, limits that somebody has set by hand stay.
+    be run again. Without a size or an inventory, limits that somebody has set by hand stay.
 
     Raises:
         UsageError: the machines would not fit on their host, or one uses too much memory.
     """
     driver = resizing_driver(cluster)
-    if driver is None or (request.cpus is None and request.memory is None):
+    has_size = request.cpus is not None or request.memory is not None or bool(request.machines)
+    if driver is None or not has_size:
         return []
-    declared = {node.name: node for node in cluster.declaration.numbered if not node.is_server}
+    declared = {node.name: node for node in cluster.declaration.created_by_up if not node.is_server}
     result = []
     for machine in machines:
         if (node := declared.get(machine.name)) is None:

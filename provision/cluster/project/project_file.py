@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -37,6 +38,7 @@ class ProjectFile:
         exists: whether the file exists. If not, the cluster keeps its stored variables.
         folder: where the command looks for copies of the shipped roles first.
         warnings: values that YAML reads differently from how they are written.
+        machines: the absolute path of an inventory whose nodes become machines, or "".
     """
 
     name: str | None = None
@@ -48,6 +50,23 @@ class ProjectFile:
     exists: bool = False
     folder: Path | None = None
     warnings: tuple[str, ...] = ()
+    machines: str = ""
+
+    @property
+    def sources(self) -> tuple[str, ...]:
+        """Return the inventories and servers that the file names."""
+        return (self.machines,) if self.machines else self.servers
+
+    @property
+    def inventories(self) -> list[str]:
+        """Return the absolute paths of those that are inventories."""
+        return [os.path.abspath(text) for text in self.sources if os.path.exists(text)]  # noqa: PTH100, PTH110
+
+    def names_inventory(self, path: str) -> bool:
+        """Return whether the file names an inventory, the folder with it, or a file in it."""
+        named = [Path(text).resolve() for text in self.inventories]
+        given = Path(path).resolve()
+        return any(given in (other, other.parent) or given.parent == other for other in named)
 
     def store_variables(self, store: ClusterStore) -> None:
         """Add the variables to the cluster's inventory, so that later playbooks use them, too."""
@@ -82,6 +101,13 @@ def read_project_file(folder: Path) -> ProjectFile:
             at=Location(FILE),
             hint="write `consul: {enabled: false}` for a cluster without Consul",
         )
+    machines = values.get("machines", "")
+    if machines and values.get("servers"):
+        raise DataError(
+            "a cluster cannot have both `machines` and `servers`",
+            at=Location(FILE),
+            hint="keep `servers`, and rehearse with `provision up --create --cluster rehearsal`",
+        )
     # As variables, these switches would override the options of the command line.
     own_variables = dict(values.get("variables", {}))
     for section, key, name in (
@@ -114,6 +140,7 @@ def read_project_file(folder: Path) -> ProjectFile:
         variables=variables,
         exists=True,
         warnings=tuple(warnings),
+        machines=machines and str((folder / machines).absolute()),
     )
 
 

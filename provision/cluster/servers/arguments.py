@@ -122,6 +122,11 @@ def _parse(text: str) -> list[_Server] | Destination:
     return [_Server(_node(named[1], _options(server)), text)] if named else server
 
 
+def is_inventory(text: str) -> bool:
+    """Return whether an argument is meant as an inventory, which may not exist."""
+    return _is_path(text) or Path(text).exists()
+
+
 def _is_path(text: str) -> bool:
     if "@" in text or "=" in text or text.startswith("ssh://"):
         return False

@@ -35,7 +35,7 @@ def run(context: TaskContext) -> Result:
     values.update(args["provided_arguments"] or {})
     context.censor.add_secrets(secrets(options, values))
     errors = find_errors(options, values)
-    if errors and not context.run.options.as_ansible and all(map(_ONLY_EMPTY_ENTRY.search, errors)):
+    if errors and not context.run.options.as_ansible and is_tolerated(errors):
         result["warnings"] = [f"Ansible refuses this: {error}" for error in errors]
     elif errors:
         result.update(
@@ -53,6 +53,11 @@ def find_errors(options: Options, values: Mapping[str, Any]) -> list[str]:
     """Return a sentence for each error. Errors about undeclared values come last."""
     undeclared: list[str] = []
     return [*_check(options, dict(values), (), {}, undeclared), *undeclared]
+
+
+def is_tolerated(errors: list[str]) -> bool:
+    """Return whether a role runs despite the result of ``find_errors``."""
+    return all(map(_ONLY_EMPTY_ENTRY.search, errors))
 
 
 def secrets(options: Options, values: Mapping[str, Any]) -> list[str]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from provision import grouping
 from provision.cluster.commands.up.changes import Plan
 from provision.cluster.commands.up.driver_choice import remove_failed_attempt
+from provision.cluster.commands.up.inventory_resets import RESET
 from provision.cluster.commands.up.snapshot import Snapshot
 from provision.cluster.commands.up.steps import SetupStep
 from provision.cluster.model.changes import Change, Verb
@@ -56,6 +57,9 @@ def _announce(plan: Plan, output: CommandOutput) -> None:
         if change.verb == "undeclared":
             text = f"warning: {change.node} {change.details}"
             output.progress("", grouping.with_others(text, others))
+        elif change.verb == RESET:
+            text = f"note: {change.node}: {change.details}"
+            output.progress("", grouping.with_others(text, others))
         elif change.verb == "adopt":
             text = f"note: adopting {change.node}: {change.details}"
             output.progress("", grouping.with_others(text, others))
@@ -72,5 +76,7 @@ def _announce_addresses(plan: Plan, output: CommandOutput) -> None:
     if hidden := len(servers) - len(shown):
         rest = quantity(hidden, "more server")
         output.progress("", f"note: `provision plan` lists the addresses of {rest}")
+    for note in plan.notes:
+        output.progress("", f"note: {note}")
     for warning in plan.warnings:
         output.progress("", f"warning: {warning}")

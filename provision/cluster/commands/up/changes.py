@@ -8,7 +8,7 @@ from typing import Any
 
 from provision.cluster.commands.up import inventory_plan
 from provision.cluster.model.changes import Change, Effect, Kind, Verb
-from provision.cluster.model.declaration import Declaration
+from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.model.shape import Shape
 from provision.cluster.survey import (
     effects,
@@ -31,6 +31,7 @@ class Plan:
         addresses: the addresses of each existing server that answered.
         warnings: what users have to know about the addresses that this plan selects.
         failures: the errors of the new servers that `up` would refuse.
+        notes: the parts of the project's files that are not applied or not compared.
     """
 
     old: Declaration | None
@@ -41,6 +42,7 @@ class Plan:
     addresses: Sequence[ServerAddresses] = ()
     warnings: Sequence[str] = ()
     failures: Mapping[str, ProvisionError] = field(default_factory=dict)
+    notes: Sequence[str] = ()
 
     @property
     def before(self) -> Shape | None:
@@ -126,11 +128,19 @@ def compare(
             changes += [Change("configure", new.name, switch) for _, new in staying]
     for node in after.nodes:
         state, roles = states.get(node.name), after.resolve(node).roles
-        if state is None:
+        if state is None and node.is_inventory_machine:
+            changes.append(Change("create", node.name, f"{roles}; {_size(node)}"))
+        elif state is None:
             changes.append(Change("adopt" if node.is_server else "create", node.name, roles))
         elif state is not MachineState.RUNNING:
             changes.append(Change("start", node.name, f"{roles}; its machine is {state}"))
     return Plan(before, after, changes)
+
+
+def _size(node: DeclaredNode) -> str:
+    cpus = "1 CPU" if node.cpus == 1 else f"{node.cpus:g} CPUs"
+    disk = f"{node.disk} GiB of disk" if node.disk else ""
+    return ", ".join(filter(None, [cpus, f"{node.memory} MiB", disk, node.image]))
 
 
 def with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:

@@ -108,14 +108,21 @@ def _with_contents(change: Change, survey: Survey) -> Change:
 
 
 def _undeclared(cluster: Cluster, request: ClusterRequest) -> Iterator[Change]:
-    """Yield the cluster's servers that are missing among the servers of ``provision.yaml``."""
+    """Yield the nodes that are missing from ``provision.yaml`` or from their inventory."""
     declared_names = {node.name for node in request.named}
-    for name in servers.names(cluster) if cluster.project.servers and declared_names else ():
+    if request.machines:
+        members = [node.name for node in cluster.declaration.inventory_machines]
+        place = "the inventory or --limit" if cluster.declaration.limit else "the inventory"
+    elif cluster.project.servers and declared_names:
+        members, place = list(servers.names(cluster)), FILE
+    else:
+        return
+    for name in members:
         if name not in declared_names:
             yield Change(
                 "undeclared",
                 name,
-                f"is no longer in {FILE}, but stays a member; run `provision node remove {name}` "
+                f"is no longer in {place}, but stays a member; run `provision node remove {name}` "
                 "to remove it",
             )
 

@@ -48,8 +48,8 @@ def select_driver(
         UsageError: another driver has created machines, or no driver works.
     """
     requested = None if driver == "auto" else driver
-    if declaration.numbered and (requested or (state and state.driver)) in _SUBNET_DRIVERS:
-        subnets.require_room(declaration.subnet, declaration.numbered[-1].index)
+    if declaration.created_by_up and (requested or (state and state.driver)) in _SUBNET_DRIVERS:
+        subnets.require_room(declaration.subnet, declaration.created_by_up[-1].index)
     if state is None or (state.driver == "static" and not state.machines):
         return DriverChoice(*_new_driver(declaration, requested, options))
     if state.machines:
@@ -93,14 +93,14 @@ def _kept_driver(state: ClusterState, requested: str | None) -> DriverChoice:
 def _new_driver(
     declaration: Declaration, requested: str | None, options: Mapping[str, str]
 ) -> tuple[str, str]:
-    if requested == "static" and declaration.numbered:
+    if requested == "static" and declaration.created_by_up:
         raise UsageError(
             "the static driver creates no machines",
             hint="run `provision up user@address ...` with existing servers",
         )
     if requested:
         return requested, ""
-    if not declaration.numbered and (first := declaration.nodes[0].driver):
+    if not declaration.created_by_up and (first := declaration.nodes[0].driver):
         return first, ""
-    specs = [node.spec() for node in declaration.numbered]
+    specs = [node.spec() for node in declaration.created_by_up]
     return choose_driver(specs, declaration.subnet, options)

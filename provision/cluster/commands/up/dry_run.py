@@ -58,6 +58,8 @@ def with_dry_run(snapshot: Snapshot, sessions: Sessions) -> Plan:
         changes += playbook_changes(cluster, sessions, nodes, parts, "update")
     changes += [*_switches(cluster, result.new), *differences]
     result = with_changes(result, changes, snapshot.survey)
+    if store.imported.exists():  # An export omits the inventory that its nodes follow.
+        present = inventory_plan.carry(present, snapshot.cluster)
     variables = changed_variables(present, snapshot.cluster) if result.changes else {}
     return replace(result, variables=variables)
 
@@ -103,6 +105,11 @@ def playbook_changes(
             titles.append("more" if titles else "unknown; run `provision status` to see why")
         if titles:
             yield Change(verb, node, ", ".join(titles))
+        facts = results.facts.get(node, {})
+        for label in facts.get("swarm_lost_labels", ()):
+            is_held = label in facts.get("swarm_held_labels", ())
+            reason = "; it stays while a service with mounts needs it" if is_held else ""
+            yield Change(verb, node, f"no longer in the inventory: label {label}{reason}")
         if (node, "docker") in results.restarts:
             yield Change("restart", node, "restart Docker", program="docker")
         if (node, "consul") in results.restarts:
@@ -115,6 +122,7 @@ class _Results:
     def __init__(self) -> None:
         self.titles: dict[str, list[str]] = {}
         self.restarts: set[tuple[str, str]] = set()
+        self.facts: dict[str, dict[str, Any]] = {}
         self._paths: dict[int, str] = {}
 
     def __call__(self, event: Event) -> None:
@@ -124,6 +132,7 @@ class _Results:
             facts = event.result.get("ansible_facts") or {}
             programs = [program for fact, program in _RESTART_FACTS.items() if facts.get(fact)]
             self.restarts.update((event.host, program) for program in programs)
+            self.facts.setdefault(event.host, {}).update(facts)
             if event.status is Status.CHANGED and not programs:
                 title = self._paths[event.task_id].rpartition(" : ")[2]
                 self.titles.setdefault(event.host, []).append(title)
@@ -144,7 +153,7 @@ def changed_variables(before: Cluster, after: Cluster) -> dict[str, tuple[Any, A
         for cluster in (before, after)
         for name in encrypted_names(cluster.store, cluster.declaration)
     }
-    settings = (old.keys() | new.keys()) - {versions.CONSUL}
+    settings = (old.keys() | new.keys()) - {versions.CONSUL, "provision_inventory_settings"}
     names = sorted(name for name in settings if old.get(name) != new.get(name))
     specs = {name: spec for role in _ROLES if names for name, spec in role_variables(role).items()}
     specs = {name: spec for name, spec in specs.items() if name not in may_be_secret}

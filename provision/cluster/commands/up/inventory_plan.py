@@ -8,11 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from provision import grouping
-from provision.cluster.cluster import Cluster, requested_declaration
-from provision.cluster.inventories import merged, names, passwords, roles, source
+from provision.cluster.cluster import Cluster, requested_declaration, stored_declaration
+from provision.cluster.commands.up import inventory_resets
+from provision.cluster.inventories import links, machines, merged, names, passwords, roles, source
 from provision.cluster.inventories.logins import first_inventory
 from provision.cluster.model.changes import Change
-from provision.cluster.model.declaration import Declaration, DeclaredNode
+from provision.cluster.model.declaration import Declaration, DeclaredNode, no_servers_error
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.node_variables import require_readable, setting, written_variables
 from provision.cluster.survey.model import Survey
@@ -40,6 +41,13 @@ def declare(
         UsageError: the inventories contradict the request, or a cluster cannot follow them.
         ProvisionError: an inventory cannot be read.
     """
+    present = stored_declaration(store, state) if state else None
+    if request.machines:
+        request = machines.with_machines(store, present, state.machines if state else (), request)
+    elif present and present.inventory_machines and any(node.is_server for node in request.named):
+        raise no_servers_error()
+    if present and store.imported.exists():
+        request = replace(request, named=[_as_imported(present, node) for node in request.named])
     paths = _inventory_paths(store, state, request)
     sources = {path: source.of_cluster(store, path) for path in paths.values() if _exists(path)}
     hosts = {
@@ -48,6 +56,8 @@ def declare(
         if path in sources and name in sources[path].hosts
     }
     request = _with_switches(request, hosts)
+    given = _stored_values(hosts)
+    request = inventory_resets.without_lost_switches(request, present, given)
     has_consul = request.has_consul
     has_consul = not store.consul_disabled.exists() if has_consul is None else has_consul
     declared_roles = {
@@ -57,6 +67,7 @@ def declare(
     }
     request = replace(request, roles={**declared_roles, **request.roles})
     declaration = requested_declaration(store, state, request)
+    declaration = inventory_resets.recorded(declaration, present, given)
     nodes = [replace(node, inventory=paths.get(node.name, "")) for node in declaration.nodes]
 
     def with_names(node: DeclaredNode) -> DeclaredNode:
@@ -73,6 +84,25 @@ def declare(
     return declaration, request
 
 
+def _as_imported(present: Declaration, node: DeclaredNode) -> DeclaredNode:
+    """Return a host of an inventory with the login of the import, and without the owner's key."""
+    if not node.inventory:
+        return node
+    if node.name in present.names:
+        return replace(present.node(node.name), inventory=node.inventory)
+    return replace(node, options={key: text for key, text in node.options.items() if key != "key"})
+
+
+def _stored_values(hosts: Mapping[str, Inventory]) -> inventory_resets.Given:
+    given: dict[str, dict[str, str]] = {name: {} for name in hosts}
+    for name, inventory in hosts.items():
+        for variable in inventory_resets.VARIABLES:
+            if (value := _value(inventory, name, variable)) is not None:
+                is_switch = variable in names.SWITCHES
+                given[name][variable] = str(as_bool(value) if is_switch else value).lower()
+    return given
+
+
 def _exists(path: str) -> bool:
     return bool(path) and Path(path).exists()
 
@@ -84,11 +114,14 @@ def _inventory_paths(
     named = list(dict.fromkeys(node.inventory for node in request.named if node.inventory))
     paths = {}
     if state is not None and (state.machines or not request.named):
-        for node in Cluster.from_state(store, state).declaration.servers:
+        declaration = stored_declaration(store, state)
+        for node in declaration.servers:
             paths[node.name] = node.inventory
             if named and not _exists(node.inventory):
                 listing = (p for p in named if node.name in source.of_cluster(store, p).hosts)
                 paths[node.name] = next(listing, "")
+        for node in declaration.inventory_machines:
+            paths[node.name] = request.machines or node.inventory
     return paths | {node.name: node.inventory for node in request.named}
 
 
@@ -198,9 +231,12 @@ def changes(present: Cluster | None, cluster: Cluster) -> Iterator[Change]:
     """
     if present is None:
         return
+    if cluster.store.imported.exists():  # An export omits the inventory that its nodes follow.
+        present = carry(present, cluster)
     before, after = present.declaration, cluster.declaration
     is_first = not first_inventory(before)
     hosts = _hosts(cluster)
+    yield from inventory_resets.changes(before, after, _stored_values(hosts))
     switched = [v for v, field, _ in _switches(hosts) if _differ(before, after, field)]
     flipped = [
         f"{variable}: {str(not is_on).lower()} -> {str(is_on).lower()}"
@@ -301,6 +337,8 @@ def _other_hosts(declaration: Declaration, path: str, inventory: Inventory) -> I
             f"ignoring {grouping.names(outside)}, because only the hosts in {names.MANAGERS} and "
             f"{names.WORKERS} become nodes"
         )
+    if declaration.inventory_machines:  # The plan has a change for each other difference.
+        return
     if pending := [name for name in others if name in members]:
         yield (
             f"the inventory has hosts that are not in the cluster: {grouping.names(pending)}; run "
@@ -320,10 +358,17 @@ def _ignored(
     """Yield the variables of a host that have no effect, each with the reason."""
     theirs = inventory.variables(inventory.hosts[name])
     effective = written_variables(cluster, name)
+    node = cluster.declaration.node(name)
     for variable, value in theirs.items():
         text = str(value).lower()
+        # The plan's notes name what a machine does not get.
+        is_dropped = variable not in effective or variable == links.CONSUL_CONFIG
+        is_adapted = node.is_inventory_machine and is_dropped
+        is_merged = variable == names.LABELS and bool(node.labels)
         if variable in names.GENERATED:
             yield variable, "the cluster creates its own secrets and certificates"
+        elif (is_adapted or is_merged) and variable not in cluster.variables:
+            continue
         elif variable.endswith("host_key_checking") and text in ("false", "no"):
             yield variable, "a cluster always checks host keys"
         elif variable == "ansible_ssh_executable":
@@ -337,8 +382,9 @@ def _ignored(
                 yield variable, "-e or provision.yaml has priority"
             else:
                 yield variable, "the cluster has stored another value, which has priority"
-    options = cluster.declaration.node(name).options
-    for variable, option in () if is_named else (_OPTIONS | names.SERVER_OPTIONS).items():
+    if is_named or node.is_inventory_machine:
+        return
+    for variable, option in (_OPTIONS | names.SERVER_OPTIONS).items():
         value = theirs.get(variable)
-        if value is not None and "{{" not in str(value) and str(value) != options.get(option):
+        if value is not None and "{{" not in str(value) and str(value) != node.options.get(option):
             yield variable, "only `provision up INVENTORY` changes how servers are reached"

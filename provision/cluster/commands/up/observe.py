@@ -5,20 +5,23 @@ This changes nothing.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.up import inventory_plan, without_consul
+from provision.cluster.commands.up import inventory_plan, role_arguments, without_consul
 from provision.cluster.commands.up.changes import Plan, compare
 from provision.cluster.commands.up.differences import of_lost_machines, with_differences
 from provision.cluster.commands.up.driver_choice import DriverChoice, select_driver
+from provision.cluster.commands.up.notes import notes
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.snapshot import Snapshot
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.inventories.machines import SMALLER_HINT, VARIABLES
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.shape import request_of
 from provision.cluster.nodes import resize
@@ -41,7 +44,14 @@ from provision.cluster.survey.look import (
     split_by_state,
 )
 from provision.cluster.survey.model import Survey
-from provision.machines.driver import Endpoint, Machine, MachineSpec, Progress, WarningDriver
+from provision.machines.driver import (
+    DoesNotFit,
+    Endpoint,
+    Machine,
+    MachineSpec,
+    Progress,
+    WarningDriver,
+)
 from provision.machines.store import ClusterState, ClusterStore
 from provision.transport.pool import SessionPool
 
@@ -61,13 +71,19 @@ def observe(
     state = store.read()
     present = Cluster.from_state(store, state) if state else None
     options = replace(options, can_resize=bool(present and resize.resizing_driver(present)))
+    if options.machines and request.variables:
+        sizes = {name: str(value) for name, value in request.variables.items() if name in VARIABLES}
+        options = replace(options, machine_overrides=sizes)
     declaration, options = inventory_plan.declare(store, state, options)
-    cluster, choice = _declared_cluster(store, state, declaration, request)
+    with _hint_at_smaller_machines(declaration):
+        cluster, choice = _declared_cluster(store, state, declaration, request)
+    later_failures = role_arguments.check(cluster, install=request.install)
 
     machines = machines_of(present, cluster)
     running = split_by_state(cluster.endpoints, machines)[0]
     login_choice.use_requested(cluster, sessions, running)
-    resizes = resize.changes(cluster, machines, options) if present else []
+    with _hint_at_smaller_machines(declaration):
+        resizes = resize.changes(cluster, machines, options) if present else []
     new_servers, failures = servers.find_new(cluster, drivers_view(cluster), progress)
     preview = replace(cluster, endpoints={**cluster.endpoints, **new_servers})
     endpoints, skip = split_by_state(cluster.endpoints, machines)
@@ -108,6 +124,11 @@ def observe(
         request=options,
         resizes=resizes,
         install=request.install,
+    )
+    plan = replace(
+        plan,
+        warnings=[*plan.warnings, *later_failures],
+        notes=notes(cluster, present, request.project),
     )
     specs = [_with_host_key(spec, new_servers) for spec in cluster.declaration.specs()]
     specs = [_with_addresses(spec, preview) for spec in specs]
@@ -154,7 +175,19 @@ def require_creatable(snapshot: Snapshot) -> None:
     if snapshot.present:
         refuse_lost_keys(snapshot.cluster)
     if not snapshot.choice.abandoned:  # Its machines and its network are removed first.
-        check_prepare(snapshot.cluster, snapshot.specs)
+        with _hint_at_smaller_machines(snapshot.cluster.declaration):
+            check_prepare(snapshot.cluster, snapshot.specs)
+
+
+@contextmanager
+def _hint_at_smaller_machines(declaration: Declaration) -> Iterator[None]:
+    """Replace the driver's hint, because --cpus and --memory do not override an inventory."""
+    try:
+        yield
+    except DoesNotFit as error:
+        if declaration.inventory_machines:
+            error.hint = SMALLER_HINT
+        raise
 
 
 def refuse_lost_keys(cluster: Cluster) -> None:

@@ -1,0 +1,83 @@
+"""Decide whether `up` and `plan` create the machines of an inventory, and of which one."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from provision.cli.context import Settings
+from provision.cluster.cluster import stored_declaration
+from provision.cluster.model.declaration import DeclaredNode, no_servers_error
+from provision.cluster.project.project_file import FILE, ProjectFile
+from provision.errors import UsageError, did_you_mean
+from provision.machines.store import ClusterStore
+
+
+def applicable_project(common: Settings, options: Mapping[str, Any]) -> ProjectFile:
+    """Return what the command applies of provision.yaml, with that inventory as ``machines``.
+
+    Raises:
+        UsageError: the cluster would get both servers and machines. No server was contacted.
+    """
+    servers, creates = options["servers"], options.get("create")
+    stored = _stored_machines(common)
+    remembered = stored[0].inventory if stored else ""
+    is_declared = common.cluster == common.default
+    declared = common.project if is_declared else ProjectFile()
+    if creates and declared.servers:
+        raise UsageError(
+            f"{FILE} declares cluster '{common.cluster}' on existing servers, so --create cannot "
+            "apply to it",
+            hint="add `--cluster rehearsal` to create the machines as another cluster",
+        )
+    if not creates and (servers or declared.servers) and (stored or declared.machines):
+        raise no_servers_error()
+
+    if creates and servers:
+        path = only_inventory(servers)
+    elif declared.machines:
+        path = only_inventory([declared.machines])
+    elif remembered and Path(remembered).exists():
+        path = remembered
+    elif creates:
+        path = only_inventory(common.file.sources)
+    else:
+        path = ""
+    if options.get("limit") and not path:
+        raise UsageError(
+            "--limit applies only to the machines of an inventory",
+            hint="omit it, or add an inventory and --create",
+        )
+
+    if path and not is_declared and common.file.names_inventory(path):
+        from provision.cluster.commands.throwaway import like
+
+        return replace(like(common.file, path, options), folder=Path.cwd())
+    # The servers of the command line replace those of provision.yaml.
+    return replace(common.project, machines=path, servers=() if servers else common.project.servers)
+
+
+def only_inventory(texts: tuple[str, ...] | list[str]) -> str:
+    """Return the absolute path of the inventory to create machines from. Raises UsageError."""
+    if len(texts) != 1:
+        raise UsageError(
+            f"machines are created from one inventory, but {len(texts) or 'none'} are named",
+            hint="name one file, or a folder that has several, such as staging/",
+        )
+    path = Path(texts[0])
+    if not texts[0] or not path.exists():
+        raise UsageError(
+            f"cannot create machines from '{texts[0]}', because there is no such inventory",
+            hint=did_you_mean(texts[0], [str(other) for other in path.parent.glob("*")])
+            or "name an inventory's file or folder",
+        )
+    return os.path.abspath(path)  # noqa: PTH100 - keeps links, as Ansible does
+
+
+def _stored_machines(common: Settings) -> list[DeclaredNode]:
+    store = ClusterStore(common.workspace, common.cluster)
+    state = store.read()
+    return stored_declaration(store, state).inventory_machines if state else []

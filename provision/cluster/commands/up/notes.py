@@ -1,0 +1,103 @@
+"""What a plan says about the project's files: the parts that do not count, and how they would."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from provision.cluster.cluster import Cluster
+from provision.cluster.inventories import merged, names, rehearsal
+from provision.cluster.project.project_file import FILE, ProjectFile
+from provision.inventory import Inventory
+
+_MANAGER_GROUP = re.compile(r"(?i)manager|master|leader|consul.?server")
+_WORKER_GROUP = re.compile(r"(?i)worker|slave|minion|consul.?(client|agent)")
+_SETTING = re.compile(rb"""(?m)^[\s{"']*(docker|consul|swarm|machine)_\w+["']?:""")
+
+
+def notes(cluster: Cluster, present: Cluster | None, project: ProjectFile | None) -> list[str]:
+    """Return the notes of a plan. ``project`` is the file as the user wrote it."""
+    sources = list(merged.read_all(cluster.store, cluster.declaration).values())
+    lines = [line for inventory in sources for line in _other_groups(inventory)]
+    lines += _unused_variables(cluster.project, sources)
+    if cluster.declaration.inventory_machines and sources:
+        lines += _rehearsal(cluster, sources[0], project or ProjectFile())
+    if present:
+        lines += _lost_settings(present, cluster)
+    if cluster.store.imported.exists():
+        consul = "Consul's configuration, " if cluster.has_consul else ""
+        lines.append(
+            f"not compared, because the cluster is imported: {consul}certificates, logins and the "
+            "sizes of machines; after a change of nodes, roles or switches, export it again"
+        )
+    return lines
+
+
+def _other_groups(inventory: Inventory) -> Iterator[str]:
+    """Say how groups that look like roles can select them."""
+    groups = [str(group) for group, hosts in inventory.groups_map().items() if hosts]
+    placed = {host for group in names.ROLE_GROUPS for host in inventory.groups_map().get(group, ())}
+    unplaced = [group for group in groups if placed.isdisjoint(inventory.groups_map()[group])]
+    advice = []
+    for role, pattern in ((names.MANAGERS, _MANAGER_GROUP), (names.WORKERS, _WORKER_GROUP)):
+        similar = [group for group in unplaced if pattern.search(group)]
+        if similar and role not in groups:
+            advice.append(f"{' and '.join(similar)} under [{role}:children]")
+    if advice:
+        yield (
+            f"only the groups {names.MANAGERS} and {names.WORKERS} select roles; to make yours "
+            f"count, list {', and '.join(advice)}"
+        )
+
+
+def _unused_variables(project: ProjectFile, sources: list[Inventory]) -> Iterator[str]:
+    """Name the folders beside provision.yaml whose settings only the user's playbooks read."""
+    if not project.exists or project.folder is None:
+        return
+    paths = [Path(inventory.sources[0]) for inventory in sources]
+    read_folders = [path if path.is_dir() else path.parent for path in paths]
+    if project.folder in read_folders:
+        return
+    unused = [
+        f"{name}/" for name in ("group_vars", "host_vars") if _has_settings(project.folder / name)
+    ]
+    if not unused:
+        return
+    if read_folders:
+        advice = f"move them to {read_folders[0]}"
+    else:
+        advice = "list the nodes in hosts.ini there, and name it under `machines` or `servers`"
+    yield f"the settings in {' and '.join(unused)} beside {FILE} are not used; {advice}"
+
+
+def _has_settings(folder: Path) -> bool:
+    with suppress(OSError):
+        files = (path for path in folder.rglob("*") if path.is_file())
+        return any(_SETTING.search(file.read_bytes()) for file in files)
+    return False
+
+
+def _rehearsal(cluster: Cluster, inventory: Inventory, project: ProjectFile) -> Iterator[str]:
+    declaration, real_hosts = cluster.declaration, rehearsal.real_hosts(inventory)
+    omitted = real_hosts.omissions(project.variables)
+    for name in declaration.shared_names & inventory.hosts.keys():
+        host = inventory.hosts[name]
+        omitted |= real_hosts.omissions(real_hosts.rendered(host, inventory.variables(host)))
+    if omitted:
+        yield f"replaced or dropped, so as to contact no real host: {', '.join(sorted(omitted))}"
+        yield "your own tasks, lookups and services can still reach any address that they name"
+    if declaration.limit not in ("", "all"):
+        yield f"only hosts in '{declaration.limit}' become machines; `--limit all` undoes this"
+    for variable, text in declaration.machine_overrides.items():
+        yield f"{variable} is {text} for all machines; `-e {variable}=` undoes this"
+
+
+def _lost_settings(present: Cluster, cluster: Cluster) -> Iterator[str]:
+    earlier = {node.name: node.inventory_variables for node in present.declaration.nodes}
+    lost: set[str] = set()
+    for node in cluster.declaration.nodes:
+        lost |= set(earlier.get(node.name, ())) - set(node.inventory_variables)
+    if settings := sorted(filter(names.is_setting, lost)):
+        yield f"the inventory no longer sets {', '.join(settings)}"

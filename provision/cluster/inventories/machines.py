@@ -1,0 +1,191 @@
+"""Turn the hosts of an inventory into machines that the cluster's driver creates."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import asdict, replace
+from typing import Any
+
+from provision.cluster.inventories import names, passwords, roles, source
+from provision.cluster.model import sizes
+from provision.cluster.model.declaration import Declaration, DeclaredNode, NodeDefaults
+from provision.cluster.model.request import ClusterRequest, node_defaults
+from provision.errors import Location, UsageError
+from provision.inventory import Host, Inventory
+from provision.machines.releases import DEFAULT_RELEASE, release
+from provision.machines.store import ClusterStore
+
+VARIABLES: Mapping[str, tuple[str, Callable[[str], Any]]] = {
+    "machine_cpus": ("cpus", sizes.cpu_count),
+    "machine_memory": ("memory", sizes.memory_mib),
+    "machine_disk": ("disk", sizes.disk_gib),
+    "machine_release": ("image", release),
+}
+"""Maps each variable that sizes a machine to its field of ``NodeDefaults``, and to its reader."""
+
+SMALLER_HINT = (
+    "add `-e machine_memory=1G -e machine_cpus=1` for smaller machines, or give `up` the option "
+    "`--limit PATTERN` for fewer of them"
+)
+
+_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
+_RESERVED = ("all", "ungrouped", "localhost", "127.0.0.1", *names.ROLE_GROUPS)
+_MAX_LABEL = 63
+
+
+def with_machines(
+    store: ClusterStore,
+    present: Declaration | None,
+    existing: Collection[str],
+    request: ClusterRequest,
+) -> ClusterRequest:
+    """Return a request that has a named machine for each node of ``request.machines``.
+
+    Parameters:
+        existing: the names of the machines that the cluster has.
+
+    Raises:
+        UsageError: a name or a size is not valid, or needs a new machine.
+        ProvisionError: the inventory cannot be read.
+    """
+    path = os.path.abspath(request.machines)  # noqa: PTH100 - keeps links, as Ansible does
+    inventory = source.of_cluster(store, path)
+    known = {node.name: node for node in present.nodes if node.name in existing} if present else {}
+    _refuse_servers(store, known.values())
+    request, defaults = _with_defaults(request, present, has_machines=bool(known))
+    hosts = _selected_hosts(inventory, request.limit)
+    host_names = _host_names([str(host.name) for host in hosts], known)
+    nodes = []
+    for host in hosts:
+        name = str(host.name)
+        size = _size(inventory, host, request.machine_overrides or {})
+        if name in known:
+            _refuse_new_machine(known[name], size)
+            size |= {"disk": known[name].disk, "image": known[name].image}
+        host_name = "" if host_names[name] == name else host_names[name]
+        node = DeclaredNode(name, 0, host_name=host_name, inventory=path, is_inventory_machine=True)
+        nodes.append(replace(node, **asdict(defaults) | size))
+    return replace(request, machines=path, named=[*request.named, *nodes])
+
+
+def _with_defaults(
+    request: ClusterRequest, present: Declaration | None, *, has_machines: bool
+) -> tuple[ClusterRequest, NodeDefaults]:
+    """Return the request with what the cluster remembers, and the size of a host that has none."""
+    if request.node_releases:
+        raise UsageError(
+            "a release per node cannot be selected for the machines of an inventory",
+            hint="set machine_release for these hosts in the inventory",
+        )
+    overrides = dict(present.machine_overrides) if present else {}
+    overrides |= request.machine_overrides or {}
+    request = replace(request, machine_overrides={k: text for k, text in overrides.items() if text})
+    if request.limit is None and present:
+        request = replace(request, limit=present.limit)
+    defaults = node_defaults(request, present, present if has_machines else None)
+    if request.release:
+        defaults = replace(defaults, image=release(request.release))
+        request = replace(request, release=None, image=None if has_machines else defaults.image)
+    return request, defaults
+
+
+def _selected_hosts(inventory: Inventory, limit: str | None) -> list[Host]:
+    at, hosts = Location(inventory.sources[0]), roles.members(inventory)
+    if not hosts:
+        raise UsageError("the inventory has no hosts", at=at)
+    if limit:
+        selected = inventory.limit(limit, strict=False)
+        hosts = [host for host in hosts if host.name in selected]
+        managers = inventory.groups_map().get(names.MANAGERS, ())
+        if not hosts or (managers and selected.isdisjoint(managers)):
+            raise UsageError(
+                f"--limit {limit} selects no {'manager' if managers else 'node'}",
+                at=at,
+                hint="name hosts or groups of the inventory, or use `--limit all`",
+            )
+    for host in hosts:
+        if host.name in _RESERVED or host.name.isdigit() or not _NAME.fullmatch(host.name):
+            raise UsageError(
+                f"'{host.name}' cannot be the name of a machine",
+                at=at,
+                hint=f"list only the nodes in {names.MANAGERS} and {names.WORKERS}, or give this "
+                "host a name of letters, digits, '.', '-' and '_', and set its ansible_host",
+            )
+    return hosts
+
+
+def _host_names(nodes: Sequence[str], known: Mapping[str, DeclaredNode]) -> dict[str, str]:
+    """Return a distinct host name for each node: if possible, its name without the domain."""
+
+    def label(text: str) -> str:
+        return re.sub(r"[._]", "-", text)[:_MAX_LABEL].rstrip("-")
+
+    chosen = {name: node.host_name or name for name, node in known.items()}
+    for name in nodes:
+        if name in chosen:
+            continue
+        taken = {other.lower() for other in (*known, *nodes) if other != name}
+        taken |= {host_name.lower() for host_name in chosen.values()}
+        candidates = (label(name.partition(".")[0]), label(name))
+        free = [text for text in candidates if text.lower() not in taken and not text.isdigit()]
+        if not free:
+            raise UsageError(
+                f"{name} would have the same host name as another machine: {label(name).lower()}",
+                hint="rename one of them in the inventory, or leave it out with --limit",
+            )
+        chosen[name] = free[0]
+    return chosen
+
+
+def _size(inventory: Inventory, host: Host, overrides: Mapping[str, str]) -> dict[str, Any]:
+    """Return the fields of ``NodeDefaults`` that a host's variables set."""
+    extra = {k: value for k, value in passwords.current().variables.items() if k not in VARIABLES}
+    size = {}
+    with source.without_excerpts():
+        scope = source.scope_of(inventory, host, {**extra, **overrides}, inventory.vault)
+        for variable, (field, read) in VARIABLES.items():
+            if variable not in scope or scope[variable] in (None, ""):
+                continue
+            try:
+                size[field] = read(str(scope[variable]))
+                NodeDefaults(**size)
+            except UsageError as error:
+                error.message = f"{variable} of {host.name} is not valid: {error.message}"
+                if variable not in overrides:
+                    error.at = source.place_of(inventory, host, variable)
+                raise
+    return size
+
+
+def _refuse_servers(store: ClusterStore, nodes: Collection[DeclaredNode]) -> None:
+    if any(node.is_server and not node.is_inventory_machine for node in nodes):
+        raise UsageError(
+            f"cluster '{store.name}' has existing servers, which --create cannot replace",
+            hint="add `--cluster rehearsal` to create them as another cluster",
+        )
+
+
+def _refuse_new_machine(node: DeclaredNode, size: Mapping[str, Any]) -> None:
+    """Raise UsageError if an existing machine cannot become what the inventory says."""
+    if not node.is_inventory_machine:
+        raise UsageError(
+            f"the cluster has a machine {node.name} that is not from an inventory",
+            hint="rename the host in the inventory, or create another cluster with --cluster NAME",
+        )
+    if node.is_server:  # The cluster is imported, and only its owner knows the machines.
+        return
+    running = node.image or DEFAULT_RELEASE
+    if size.get("image", running) != running:
+        raise UsageError(
+            f"{node.name} runs {running}, and machine_release {size['image']} needs a new machine",
+            hint=f"run `provision node replace {node.name} --release {size['image']}`, which keeps "
+            "its data, or undo the change",
+        )
+    if size.get("disk", node.disk) != node.disk:
+        raise UsageError(
+            f"the disk of {node.name} cannot be changed to {size['disk']} GiB",
+            hint=f"undo the change of machine_disk, or run `provision node remove {node.name}` and "
+            "then `provision up` for a new, empty machine",
+        )

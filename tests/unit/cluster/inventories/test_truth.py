@@ -1,0 +1,102 @@
+"""The plan checks an inventory, and undoes what it no longer has."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from provision.cli.app import run
+from provision.cluster.cluster import Cluster
+from provision.cluster.commands.up import role_arguments
+from provision.cluster.commands.up.notes import notes
+from provision.cluster.node_variables import declared_variables
+from provision.cluster.project.project_file import read_project_file
+from provision.errors import UsageError
+
+
+def change(project, edit):
+    with Cluster.open_for_change(project.workspace, "lab") as cluster:
+        cluster.declaration = edit(cluster.declaration)
+        cluster.save()
+
+
+@pytest.mark.parametrize(
+    ("variable", "value", "default"),
+    [
+        ("swarm_autolock", "true", "false"),
+        ("swarm_drain_managers", "true", "false"),
+        ("consul_secure", "false", "true"),
+        ("consul_enabled", "false", "true"),
+        ("swarm_availability", "drain", "active"),
+    ],
+)
+def test_a_lost_switch_is_planned_and_undone(project, variable, value, default):
+    project.up(project.write("hosts.ini", f"a {variable}={value}"))
+    project.write("hosts.ini", "a")
+    expected = f"no longer in the inventory: {variable}: {value} -> {default}"
+    assert project.questions() == {"a": expected}
+    project.up()
+    assert project.questions() == {}
+
+
+def test_what_a_command_has_set_stays(project):
+    project.up(project.write("hosts.ini", "a swarm_availability=pause"), autolock=True)
+    change(project, lambda declaration: declaration.with_availability("a", "drain"))
+    project.write("hosts.ini", "a")
+    declaration = project.up().declaration
+    assert (declaration.autolock, declaration.node("a").availability) == (True, "drain")
+
+
+def test_labels_of_commands_add_to_those_of_the_inventory(project):
+    project.write("host_vars/a.yml", "swarm_node_labels: {tier: db, zone: a}")
+    project.up(project.write("hosts.ini", "a"))
+    change(project, lambda declaration: declaration.with_labels("a", {"zone": "{{ b }}"}))
+    labels = declared_variables(project.open(), "a")["swarm_node_labels"]
+    assert labels == {"tier": "db", "zone": "{{ b }}"}
+
+
+def test_a_variable_that_a_role_refuses_is_named_with_its_line_but_not_its_value(project):
+    project.write("group_vars/all.yml", "swarm_mtu: big\nconsul_services: [hunter2]")
+    hosts = project.write("hosts.ini", "a docker_log_max_file={{ansible_processor_count}}\nb")
+    with pytest.raises(UsageError) as caught:
+        role_arguments.check(project.propose(hosts), install=True)
+    _, consul, _ = caught.value.message.splitlines()
+    assert consul.endswith("all.yml:2:1: the role consul needs consul_services as true or false")
+    (warning,) = role_arguments.check(project.propose(hosts, has_consul=False), install=True)
+    assert "all.yml:1:1: the role swarm needs swarm_mtu" in warning
+
+
+def test_one_note_says_how_other_groups_select_roles(project):
+    text = "[workers]\na\n[managers]\nb\n"
+    cluster = project.propose(project.write("hosts.ini", text))
+    assert cluster.declaration.node("a").is_manager
+    (note,) = notes(cluster, None, None)
+    assert "managers under [swarm_managers:children], and workers under [swarm_workers:" in note
+    text += "[swarm_managers:children]\nmanagers\n[swarm_workers:children]\nworkers"
+    cluster = project.propose(project.write("hosts.ini", text))
+    assert cluster.declaration.node("b").is_manager
+    assert not notes(cluster, None, None)
+
+
+@pytest.mark.parametrize(("hosts", "count"), [("hosts.ini", 0), ("production/hosts.ini", 1)])
+def test_a_note_names_unused_settings_beside_the_project_file(project, hosts, count):
+    project.write("provision.yaml", "name: lab")
+    project.write("group_vars/all.yml", "docker_log_max_size: 5m")
+    cluster = project.propose(project.write(hosts, "a"))
+    cluster.use_settings(replace(read_project_file(project.folder), folder=project.folder), None)
+    assert sum("group_vars/ beside" in note for note in notes(cluster, None, None)) == count
+
+
+@pytest.mark.parametrize("is_readable", [True, False])
+def test_an_imported_cluster_gets_the_groups_of_its_project(project, capsys, is_readable):
+    cluster = project.up(project.write("hosts.ini", "[web]\na"))
+    change(project, lambda old: old.with_node(replace(old.node("a"), inventory="")))
+    cluster.store.imported.write_text("{}")
+    project.write("provision.yaml", "name: lab\nservers: [hosts.ini]")
+    project.write("group_vars/web.yml", "" if is_readable else "$ANSIBLE_VAULT;1.1;AES256\n00")
+    assert run(["inventory"]) == 0
+    output = capsys.readouterr()
+    assert ("web" in json.loads(output.out)) == is_readable
+    assert ("continuing without" in output.err) != is_readable

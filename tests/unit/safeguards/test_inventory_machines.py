@@ -1,0 +1,75 @@
+"""No edit of an inventory deletes the data of its machines."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from provision.cluster.cluster import Cluster
+from provision.cluster.project.project_file import read_project_file, stored_variables
+
+HOSTS = "[swarm_managers]\nlab-node-1\n[swarm_workers]\nlab-db\n"
+
+
+@pytest.fixture
+def staging(unformed):
+    Path("hosts.ini").write_text(HOSTS)
+    unformed.run("up hosts.ini --create --driver fake --no-consul")
+    unformed.run("bootstrap")
+    unformed.create_service("shop_db", "data")
+    return unformed
+
+
+def test_a_renamed_host_keeps_its_machine_until_the_hint_is_followed(staging):
+    Path("hosts.ini").write_text(HOSTS.replace("lab-db", "lab-new"))
+    assert "node remove lab-db" in staging.run("plan --exit-on-change", 3)
+    assert "node remove lab-db" in staging.run("up --yes --delete-volumes")
+    staging.run("bootstrap")
+    assert staging.place("shop_db") == staging.machines["lab-db"].index
+    staging.refuse("node remove lab-db --yes", "--delete-volumes")
+    staging.run("node remove lab-db --yes --delete-volumes")
+    staging.run("plan --exit-on-change")
+    assert set(staging.machines) == {"lab-node-1", "lab-new"}
+
+
+def test_another_release_keeps_the_data_if_the_hint_is_followed(staging):
+    Path("hosts.ini").write_text(HOSTS.replace("lab-db", "lab-db machine_release=trixie"))
+    staging.refuse("up --yes", "node replace lab-db --release trixie")
+    staging.run("node replace lab-db --release trixie --yes")
+    staging.run("plan --exit-on-change")
+    assert staging.place("shop_db") == staging.machines["lab-db"].index
+
+
+def test_machines_that_do_not_fit_are_refused_with_the_way_to_smaller_ones(unformed):
+    Path("hosts.ini").write_text(HOSTS)
+    (unformed.folder / "full").touch()
+    unformed.refuse("up hosts.ini --create --driver fake", "-e machine_memory=")
+    assert "--limit" in unformed.run("plan hosts.ini --create --driver fake")
+
+
+def test_a_rehearsal_gets_the_settings_of_the_project_that_names_its_inventory(unformed):
+    Path("hosts.ini").write_text(HOSTS)
+    settings = "consul: {enabled: false}\ndocker: {log_max_size: 7m}\nsubnet: 192.0.2.0/24"
+    Path("provision.yaml").write_text(f"name: shop\nservers: [hosts.ini]\n{settings}")
+    unformed.run("up --create --driver fake -e machine_memory=1G")
+    declaration = Cluster.open(unformed.store.root, "lab").declaration
+    assert (declaration.has_consul, declaration.subnet) == (False, None)
+    assert [node.memory for node in declaration.nodes] == [1024, 1024]
+    assert stored_variables(unformed.store) == {"docker_log_max_size": "7m"}
+
+
+def test_init_writes_a_project_with_machines_and_jobs_that_test_them(unformed):
+    unformed.run("init lab --with machines --with jenkins --with github --with gitlab")
+    changes = json.loads(unformed.run("plan --driver fake --json"))["changes"]
+    assert [change["node"] for change in changes] == ["manager1", "web1", "db1"]
+    assert "\n  environment { PROVISION_LIKE" in Path("Jenkinsfile").read_text()
+    assert "like: provision.yaml" in Path(".github/workflows/cluster.yml").read_text()
+    assert "PROVISION_LIKE: provision.yaml" in Path(".gitlab-ci.yml").read_text()
+
+
+def test_init_describes_a_cluster_with_machines(staging):
+    staging.run("init lab")
+    assert read_project_file(Path.cwd()).machines == str(Path("hosts.ini").absolute())
+    staging.run("plan --exit-on-change")
