@@ -10,6 +10,7 @@
 # For `test`, PROVISION_UP contains options of `provision up`, such as `--nodes 1`, and PROVISION_TEST
 # those of `provision test`, such as `--no-idempotence`. `drift` compares the cluster with
 # provision.yaml in the current folder. Reports are written to reports/.
+# PROVISION_LIKE names an inventory or provision.yaml, whose nodes and settings `test` uses.
 # PROVISION_ACCESS names an exported cluster for `drift`, and PROVISION_PASSPHRASE decrypts it.
 set -eu
 
@@ -28,6 +29,8 @@ fi
 if [ "$command" != drift ]; then
   # Jobs that share a Docker Engine need clusters with different names.
   job=${GITHUB_RUN_ID:-${CI_JOB_ID:-${BUILD_NUMBER:-local}}}
+  # All jobs of a GitHub workflow have the same number.
+  [ -z "${PROVISION_JOB:-}" ] || job=$job-$(echo "$PROVISION_JOB" | cksum | cut -d' ' -f1)
   export PROVISION_CLUSTER="${PROVISION_CLUSTER:-ci-$job}"
 fi
 
@@ -35,15 +38,14 @@ case $command in
   test)
     status=0
     provision test --on "$PROVISION_CLUSTER" --up "--yes ${PROVISION_UP:-}" ${PROVISION_TEST:-} \
-      -- "$@" || status=$?
+      ${PROVISION_LIKE:+--like "$PROVISION_LIKE"} -- "$@" || status=$?
     for stage in up bootstrap play verify; do # Jobs may publish the report under these names.
       [ ! -e reports/test.html ] || cp reports/test.html "reports/$stage.html"
     done
-    # This report exists once the first run has passed, which was all that jobs up to 0.3.0 asked.
-    if [ "$status" -ne 0 ] && [ -e reports/idempotence.xml ]; then
+    # Only the second run has failed, which jobs up to 0.3.0 did not ask for.
+    if [ "$status" -eq 3 ] && [ -z "${PROVISION_LIKE:-}" ]; then
       options=--no-idempotence
-      [ "$status" -eq 3 ] || options="$options --no-tests"
-      echo "note: releases before 0.4.0 did not run the stage that failed; to skip it, set:" >&2
+      echo "note: releases before 0.4.0 ran the playbook only once; to do the same, set:" >&2
       if [ -n "${GITHUB_ACTION_PATH:-}" ]; then
         echo "  test: $options" >&2
       else
@@ -59,8 +61,14 @@ case $command in
     [ -z "${PROVISION_ACCESS:-}" ] || provision cluster import "$PROVISION_ACCESS"
     status=0
     [ ! -e provision.yaml ] || provision plan --exit-on-change || status=$?
+    played=0
     [ $# -eq 0 ] || provision play --check --diff --exit-on-change --junit reports/play.xml \
-      --html reports/play.html --code-quality reports/code-quality.json "$@" || status=$?
+      --html reports/play.html --code-quality reports/code-quality.json "$@" || played=$?
+    # A playbook has no hosts (5) if the drift is that its group's nodes have yet to be added.
+    [ "$played" -eq 0 ] || [ "$status $played" = "3 5" ] || status=$played
+    [ -e provision.yaml ] ||
+      echo "note: not compared, because there is no provision.yaml: the nodes and their settings" >&2
+    [ $# -gt 0 ] || echo "note: not compared, because none is named: your playbooks" >&2
     exit "$status"
     ;;
   *)

@@ -9,3 +9,4 @@ jobs:
       - uses: example/provision/ci@v0.7.0
         with:
           play: site.yml
+          like: provision.yaml

@@ -8,3 +8,4 @@ variables:
   PROVISION_REPOSITORY: https://gitlab-ci-token:${CI_JOB_TOKEN}@gitlab.example.com/example/provision.git
   PROVISION_VERSION: v0.7.0
   PROVISION_PLAY: site.yml
+  PROVISION_LIKE: provision.yaml
