@@ -13,6 +13,7 @@ nav:
       - Clusters: clusters.md
       - Machines: machines.md
       - Existing servers: servers.md
+      - One inventory: inventory.md
       - Node images, mirrors and proxies: node-images.md
       - Verification: verify.md
       - Docker Swarm: swarm.md

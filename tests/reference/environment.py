@@ -76,7 +76,8 @@ SECTIONS = {
         "reports are relative.",
         "PYTHON3": "Interpreter of a new `.venv` for `make demo` and `make test`.",
         "PYTEST_ADDOPTS": "Further options for the pytest run of `provision verify`.",
-        "PROVISION_UP PROVISION_TEST PROVISION_PLAY PROVISION_ACCESS PROVISION_REPOSITORY": "Read "
+        "PROVISION_LIKE PROVISION_JOB PROVISION_UP PROVISION_TEST PROVISION_PLAY "
+        "PROVISION_ACCESS PROVISION_REPOSITORY": "Read "
         "by the [CI templates](../ci.md), not by the command.",
     },
     "Stacks": {

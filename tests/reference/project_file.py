@@ -23,6 +23,7 @@ SET_BY_PROVISION = frozenset(
 _OPTION_NAMES = {
     "name": "--cluster",
     "servers": "SERVER",
+    "machines": "--create",
     "driver_options": "--driver-option",
     "consul.enabled": "--no-consul",
     "consul.secure": "--insecure-consul",
