@@ -136,7 +136,7 @@ def test_verify_runs_no_code_of_the_current_folder(
     (project / "pytest.ini").write_text("[pytest]\naddopts = -p planted\n")
     monkeypatch.chdir(project)
     monkeypatch.syspath_prepend(str(project))
-    assert verify("c", view, areas=("machine",)).results
+    assert verify("c", view, areas=("machine",), settle=0).results
     assert not trace.exists()
 
 
