@@ -103,15 +103,22 @@ def command(
         report.end()
     if common.record:
         from provision.report.record import CheckRecord
+        from provision.testing.verdict import OwnTestRecord
 
-        common.record.checks += [
-            CheckRecord(**asdict(result), findings=getattr(result, "findings", ()))
-            for result in verdict.results
-        ]
+        own_results = set(verdict.own_results)
+        for result in verdict.results:
+            kind = OwnTestRecord if result in own_results else CheckRecord
+            findings = getattr(result, "findings", ())
+            common.record.checks.append(kind(**asdict(result), findings=findings))
     failed_checks = {f"{r.area}.{r.name}" for r in verdict.results if r.outcome == "failed"}
     for line in report.explanations.lines(condense=not common.verbosity):
         click.secho(_as_text(line), fg="red")
-    click.secho(_summary(verdict.results), fg="red" if failed_checks else "green", bold=True)
+    summary = _summary(verdict.results)
+    if builtin and paths:
+        from provision.testing.verdict import own_summary
+
+        summary += f"; {own_summary(result.outcome for result in verdict.own_results)}"
+    click.secho(summary, fg="red" if failed_checks else "green", bold=True)
     if failed_checks:
         origin = origins.read(ClusterStore(common.workspace, common.cluster))
         if command := repair(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import itertools
 import json
 import os
@@ -14,6 +15,7 @@ from pathlib import Path
 
 from provision import grouping, processes
 from provision.errors import UsageError
+from provision.verify.configuration import find_configuration
 
 _OF_MODULES = ("unit", "units", "integration", "sanity")
 """The folders in tests/ in which roles test their own modules."""
@@ -24,6 +26,8 @@ def find_tests(
     subject: Path | None, given: Sequence[str], note: Callable[[str], object] = str
 ) -> Sequence[Path | str]:
     """Return the given tests, or else those in tests/ of the role or the project.
+
+    If a project has none there, this searches the ``testpaths`` of its pytest configuration.
 
     Parameters:
         note: is told about the project's tests that are not meant for nodes.
@@ -45,17 +49,46 @@ def find_tests(
         of_modules = [file for file in files if file.relative_to(folder).parts[0] in _OF_MODULES]
         selected = sorted({*files} - {*of_modules} | {*_for_nodes(of_modules, folder, note)})
         return [folder] if files and selected == files else selected
-    for folder in dict.fromkeys([(subject or Path()).parent / "tests", Path("tests")]):
-        files = files_in(folder)
-        selected = _for_nodes(files, folder, note)
-        if others := [str(file) for file in files if file not in selected]:
-            note(
-                f"skipping tests that use no node: {grouping.names(others)}; "
-                f"`--tests {folder}` runs them too"
-            )
-        if selected:
-            return selected if others else [folder]
-    return []
+    project = (subject or Path()).parent
+    usual_folders = list(dict.fromkeys([project / "tests", Path("tests")]))
+    for folder in usual_folders:
+        if selected := _of_project(folder, note):
+            return selected
+    folders = [f for f in _testpaths(project) if not any(map(f.is_relative_to, usual_folders))]
+    return [path for folder in folders for path in _of_project(folder, note)]
+
+
+def _testpaths(project: Path) -> list[Path]:
+    """Return the configured folders, except those with scenarios, whose tests need Molecule."""
+    configuration = find_configuration([project])
+    folders = (
+        Path(os.path.relpath(configuration.root / name))
+        for pattern in configuration.get("testpaths")
+        for name in sorted(glob.glob(pattern, root_dir=configuration.root, recursive=True))  # noqa: PTH207 - may be absolute
+    )
+    return [
+        folder
+        for folder in dict.fromkeys(folders)
+        if any(folder.resolve().is_relative_to(root.resolve()) for root in (project, Path()))
+        and not any("molecule" in file.parts for file in files_in(folder))
+    ]
+
+
+def _of_project(folder: Path, note: Callable[[str], object]) -> list[Path]:
+    """Return the files in a folder that are meant for nodes, or the folder if all are."""
+    configuration = find_configuration([folder])
+    files, left_out = configuration.files_in(folder), configuration.left_out(folder)
+    selected = _for_nodes(files, folder, note)
+    if left_out and not selected:  # The project hides its tests for nodes from plain pytest.
+        files, selected = [*files, *left_out], _for_nodes(left_out, folder, note)
+    elif left_out and selected != files:  # For a whole folder, `verify` says so.
+        note(f"pytest's configuration leaves out {grouping.names(list(map(str, left_out)))}")
+    if others := [str(file) for file in files if file not in selected]:
+        note(
+            f"skipping tests that use no node: {grouping.names(others)}; "
+            f"`--tests {folder}` runs them too"
+        )
+    return [folder] if selected and not others else selected
 
 
 def _for_nodes(files: list[Path], folder: Path, note: Callable[[str], object]) -> list[Path]:
@@ -94,4 +127,6 @@ def _ask_pytest(files: list[Path], folder: Path) -> list[Path] | None:
 
 
 def files_in(folder: Path) -> list[Path]:
-    return sorted({*folder.rglob("test_*.py"), *folder.rglob("*_test.py")})
+    """Return the files that `provision verify FOLDER` collects."""
+    configuration = find_configuration([folder])
+    return configuration.files_in(folder) or configuration.left_out(folder)

@@ -22,6 +22,8 @@ from typing import Any
 import pytest
 
 from provision.verify import plugin as node_fixtures
+from provision.verify.configuration import find_configuration
+from provision.verify.imports import ProjectImports
 from provision.verify.run import PYTEST_OPTIONS
 
 _FIXTURES = {
@@ -270,8 +272,12 @@ def main(folder: Path, answer: Path, *files: Path) -> None:
     _tolerate_missing_modules(folder)
     collection = _Collection(folder)
     with suppress(Exception, SystemExit):  # The remaining files count as not collected.
-        arguments = [str(folder), "--collect-only", *PYTEST_OPTIONS]
-        code = pytest.main(arguments, plugins=[collection, node_fixtures])
+        configuration = find_configuration([folder])
+        if not {*files}.isdisjoint(configuration.left_out(folder)):
+            configuration = configuration.with_default_files()
+        arguments = [str(folder), "--collect-only", *PYTEST_OPTIONS, *configuration.arguments()]
+        imports = ProjectImports(configuration, [folder])
+        code = pytest.main(arguments, plugins=[collection, node_fixtures, imports])
         if code == pytest.ExitCode.INTERNAL_ERROR:
             return
     answer.write_text(json.dumps(list(map(collection.is_for_nodes, files))), encoding="utf-8")

@@ -25,9 +25,15 @@ from provision.report.files import prepare, write_file
 from provision.report.record import CheckRecord, CommandRecord, Recorder
 from provision.runner.events import Status
 from provision.testing.checkout import Checkout, requirement_files
-from provision.testing.discovery import files_in
 from provision.testing.tools import Commands, Runner, show
-from provision.testing.verdict import NO_WORK, Checks, PlaybookRun, tasks_of
+from provision.testing.verdict import (
+    NO_WORK,
+    Checks,
+    OwnTestRecord,
+    PlaybookRun,
+    own_summary,
+    tasks_of,
+)
 
 CODE_QUALITY = "code-quality.json"
 _REPORTS = ("play.xml", "idempotence.xml", "verify.xml", CODE_QUALITY, "test.html")
@@ -138,8 +144,11 @@ def run(trial: Trial) -> str:
         failed = _verify(trial, record)
         checks, own_checks = Checks(), Checks()
         checks.add_tests(record.checks)
-        own_checks.add_tests(_own_tests(trial, record.checks))
+        own_tests = [c for c in record.checks if trial.is_plain or isinstance(c, OwnTestRecord)]
+        own_checks.add_tests(own_tests)
         conclude(trial, changes, failed, own_checks.problem())
+        if trial.tests and not trial.is_plain:
+            return f"{checks.summary()}; {own_summary(test.outcome for test in own_tests)}"
         return checks.summary()
 
 
@@ -347,12 +356,6 @@ def _verify(trial: Trial, record: CommandRecord) -> list[CheckRecord]:
     if not failed:
         require_success(code, "the tests could not run")
     return failed
-
-
-def _own_tests(trial: Trial, checks: Sequence[CheckRecord]) -> list[CheckRecord]:
-    paths = [Path(str(test).partition("::")[0]) for test in trial.tests]
-    areas = {file.stem.removeprefix("test_") for path in paths for file in (path, *files_in(path))}
-    return [check for check in checks if trial.is_plain or check.area in areas]
 
 
 def conclude(

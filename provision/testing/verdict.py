@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 
@@ -50,6 +51,17 @@ class PlaybookRun(Recorder):
 
 def tasks_of(recorder: Recorder) -> Iterator[TaskRecord]:
     return (task for play in recorder.plays for task in play.tasks.values())
+
+
+class OwnTestRecord(CheckRecord):
+    """The result of a project's test. Its area may have the name of a built-in one."""
+
+
+def own_summary(outcomes: Iterable[str]) -> str:
+    """Return the words that count the project's tests after the total of all checks."""
+    counts = Counter(outcomes)
+    parts = [f"{counts[name]} {name}" for name in ("failed", "passed", "skipped") if counts[name]]
+    return f"your tests among them: {', '.join(parts) or 'none'}"
 
 
 @dataclass

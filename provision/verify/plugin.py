@@ -112,6 +112,7 @@ class VerifyPlugin:
         inventory: loads the inventory, for ``testinfra_hosts`` and the nodes' variables.
 
     Attributes:
+        own_results: the results of the project's tests, which are in ``results`` too.
         interrupted: whether Ctrl-C was pressed.
         not_found: the ``FILE::TEST`` arguments that name no test.
         skipped_files: the files and folders that are skipped as a whole, with their results.
@@ -144,11 +145,13 @@ class VerifyPlugin:
         }
         self._node_tests: dict[pytest.Item, Future[None]] = {}
         self.results: list[CheckResult] = []
+        self.own_results: list[CheckResult] = []
         self.interrupted = False
         self.not_found: list[str] = []
         self.skipped_files: dict[Path, CheckResult] = {}
         self._own_files: set[str] = set()
         self._pending: CheckResult | None = None
+        self._is_pending_own = False
         self._warnings: list[str] = []
 
     @pytest.hookimpl(wrapper=True)
@@ -207,7 +210,7 @@ class VerifyPlugin:
     def pytest_collection_finish(self) -> None:
         sys.stderr.writelines(self._warnings)
 
-    @pytest.hookimpl(wrapper=True)
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None, Any, Any]:
         """Replace the selected checks of a part that was never formed with its ``test_formed``."""
         substitutes = {item.path: item for item in items if _is_substitute(item)}
@@ -259,6 +262,7 @@ class VerifyPlugin:
             error = call.excinfo.value if call.excinfo else None
             result = result_of_test(item, report, tracebacks=self._tracebacks, error=error)
             self._pending = with_teardown(self._pending, result) if self._pending else result
+            self._is_pending_own = item.path.parent != SUITE
         # A test has one result, as announced to ``started``, so it must wait for the teardown.
         if report.when == "teardown":
             self._add_pending()
@@ -297,9 +301,11 @@ class VerifyPlugin:
     def _add_pending(self) -> None:
         result, self._pending = self._pending, None
         if result:
-            self._add(result)
+            self._add(result, is_own=self._is_pending_own)
 
-    def _add(self, result: CheckResult) -> None:
+    def _add(self, result: CheckResult, *, is_own: bool = True) -> None:
+        if is_own:
+            self.own_results.append(result)
         self.results.append(result)
         self._report(result)
 

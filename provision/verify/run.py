@@ -18,6 +18,7 @@ from provision.verify import remedies
 from provision.verify.deprecated import Plan, proof
 from provision.verify.failures import shown_path
 from provision.verify.plugin import VerifyPlugin
+from provision.verify.project import ProjectTests
 from provision.verify.results import SUITE, CheckResult, findings_of
 from provision.verify.stops import Stops
 
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
 AREAS = ("machine", "docker", "consul", "swarm")
 
 PYTEST_OPTIONS = (
-    # Ignore the pytest configuration of the current folder.
+    # ProjectTests applies the project's configuration, and only to the project's tests.
     f"--rootdir={SUITE}",
     *("-c", os.devnull),
     *("-p", "no:cacheprovider"),
@@ -45,10 +46,14 @@ autopilot reports a restarted server as healthy only after ten seconds."""
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The results of all checks. ``exit_code`` is 0 if none failed, else 2."""
+    """The results of all checks. ``exit_code`` is 0 if none failed, else 2.
+
+    ``own_results`` are those among them that belong to the project's tests.
+    """
 
     exit_code: int
     results: Sequence[CheckResult]
+    own_results: Sequence[CheckResult] = ()
 
 
 def verify(
@@ -103,8 +108,14 @@ def verify(
         inventory=inventory,
     )
     stops = Stops()
+    plugins = [plugin, stops, fixtures]
+    if paths:
+        project = ProjectTests(paths)
+        arguments += project.configuration.arguments()
+        # In this order, `plugin` wraps the hooks of `project`, and `stops` those of the imports.
+        plugins = [project, *plugins, project.imports]
     try:
-        code = pytest.main(arguments, plugins=[plugin, stops, fixtures])
+        code = pytest.main(arguments, plugins=plugins)
     except (Exception, SystemExit) as error:  # pytest does not guard the hooks that end a session.
         if not paths:
             raise
@@ -136,7 +147,7 @@ def verify(
         raise _refusal(keyword, paths)
     if json_report is not None:
         _write_json(json_report, cluster, plugin.results)
-    return Verdict(_EXIT_CODES.get(code, 1), plugin.results)
+    return Verdict(_EXIT_CODES.get(code, 1), plugin.results, plugin.own_results)
 
 
 _EXIT_CODES: dict[int, int] = {
