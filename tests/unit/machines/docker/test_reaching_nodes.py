@@ -77,7 +77,10 @@ def test_a_port_that_cannot_be_published_is_replaced(
 
     monkeypatch.setattr(node, "_start_published", start)
     plan: Any = SimpleNamespace(
-        privileged="yes", publish_at="192.0.2.1", spec=SimpleNamespace(name="n1")
+        privileged="yes",
+        container_name="n1",
+        publish_at="192.0.2.1",
+        spec=SimpleNamespace(name="n1"),
     )
     engine: Any = None
     assert node.start_new(engine, plan, lambda machine, line: None) == "started"
