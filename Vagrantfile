@@ -156,8 +156,11 @@ Vagrant.configure("2") do |config|
   end
 
   wanted["machines"].each do |machine|
-    config.vm.define machine["name"] do |node|
-      node.vm.hostname = machine["name"]
+    # Vagrant uses the hypervisor's name too. It would take a name such as db1 for the start of the
+    # ID of any machine on this host.
+    name = machine["instance"] || machine["name"]
+    config.vm.define name do |node|
+      node.vm.hostname = machine["host_name"] || machine["name"]
       node.vm.box = machine["box"]
       node.vm.box_url = machine["box_url"] if machine["box_url"]
       if key
@@ -179,7 +182,7 @@ Vagrant.configure("2") do |config|
         libvirt__forward_mode: "none"
 
       node.vm.provider "virtualbox" do |vb, override|
-        vb.name = machine["name"]
+        vb.name = name
         vb.cpus = machine["cpus"]
         vb.memory = machine["memory"]
         # Vagrant resizes a disk by copying it, so a linked clone would save nothing.
@@ -198,7 +201,7 @@ Vagrant.configure("2") do |config|
         lv.uri = "qemu:///system"
         lv.driver = libvirt["driver"] || "kvm"
         lv.default_prefix = ""
-        lv.title = machine["name"]
+        lv.title = name
         lv.description = libvirt["mark"] || "created by provision's Vagrantfile"
         lv.cpus = machine["cpus"]
         lv.memory = machine["memory"]
@@ -226,8 +229,9 @@ Vagrant.configure("2") do |config|
         override.vm.box = nil
         override.vm.box_url = nil
         override.ssh.username = "root"
-        docker["image"] ? container.image = docker["image"] : container.build_dir = File.join(__dir__, "images/node")
-        container.name = machine["name"]
+        image = docker.dig("images", machine["name"]) || docker["image"]
+        image ? container.image = image : container.build_dir = File.join(__dir__, "images/node")
+        container.name = name
         container.has_ssh = true
         container.env = {
           "PROVISION_AUTHORIZED_KEY" => key || Vagrant.source_root.join("keys/vagrant.pub").read.strip,

@@ -53,6 +53,7 @@ def test_an_environment_variable_sets_the_number_of_machines(tmp_path: Path) -> 
 def test_the_vagrantfile_is_valid_with_the_drivers_settings(tmp_path: Path, provider: str) -> None:
     """VirtualBox is not installed, but Vagrant can validate its settings without it."""
     spec = MachineSpec("lab-node-1", 1, 1, 512, disk=20)
+    of_inventory = MachineSpec("Web_1", 101, 2, 768, host_name="web-1")
     shape = {
         "cluster": "lab",
         "provider": provider,
@@ -62,7 +63,10 @@ def test_the_vagrantfile_is_valid_with_the_drivers_settings(tmp_path: Path, prov
         "public_key": "ssh-ed25519 KEY lab",
         "private_key": str(tmp_path / "id_ed25519"),
         "libvirt": {"driver": "qemu", "kernel": "/vmlinuz", "initrd": "/initrd", "cmdline": "ro"},
-        "machines": [machine_entry(spec, "192.168.56.0/24", tmp_path / "console")],
+        "machines": [
+            machine_entry(spec, "192.168.56.0/24", tmp_path / "console"),
+            machine_entry(of_inventory, "192.168.56.0/24", tmp_path / "web", instance="lab.Web_1"),
+        ],
     }
     file = tmp_path / "shape.json"
     file.write_text(json.dumps(shape))

@@ -33,7 +33,7 @@ from provision.machines.vagrant.options import (
     obstacle,
     refuse_other_hypervisor,
 )
-from provision.machines.vagrant.shape import ShapeFolder, machine_entry
+from provision.machines.vagrant.shape import ShapeFolder, instance_of, machine_entry, spec_of
 from provision.machines.vagrant.work import bring_up, creation_lock, machine_lock, vagrant
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ class VagrantDriver:
         if shape and "public_key" not in shape:  # ``prepare`` discards this killed run's subnets.
             return
         shape = shape or first_shape(cluster, self._options, lambda _machine, _line: None, specs)
-        self._refuse_conflicts(shape, specs)
+        self._refuse_conflicts(folder, shape, specs)
         new = [spec for spec in specs if spec.name in replaced or not folder.host_keys(spec.name)]
         if shape["provider"] != "docker":
             for image in dict.fromkeys(spec.image for spec in new):
@@ -136,7 +136,7 @@ class VagrantDriver:
         folder = ShapeFolder(cluster)
         with self._shape_lock:
             shape = folder.read() or self._reserve_networks(cluster, specs, progress)
-            self._refuse_conflicts(shape, specs)  # before a download
+            self._refuse_conflicts(folder, shape, specs)  # before a download
             entries = {entry["name"]: entry for entry in shape["machines"]}
             box_names: dict[str | None, str] = {}
             for spec in specs:
@@ -153,8 +153,9 @@ class VagrantDriver:
                     if spec.image not in box_names:
                         box_names[spec.image] = _prepare_box(spec, shape["provider"], progress)
                     source = box_names[spec.image], None
-                console = folder.console(spec.name)
-                entries[spec.name] = machine_entry(spec, shape["subnet"], console, source) | size
+                console, instance = folder.console(spec.name), folder.instance_name(spec.name)
+                entry = machine_entry(spec, shape["subnet"], console, source, instance)
+                entries[spec.name] = entry | size
             shape["boot_timeout"] = self._options.boot_timeout
             shape["machines"] = sorted(entries.values(), key=lambda entry: int(entry["index"]))
             shape["public_key"] = cluster.public_key
@@ -192,12 +193,12 @@ class VagrantDriver:
         states = {status.name: status.state for status in self._vagrant(cluster).status()}
         machines = []
         for entry in shape["machines"]:
-            vagrant_state = states.get(entry["name"]) or "unknown"
+            vagrant_state = states.get(instance_of(entry)) or "unknown"
             state = _STATES.get(vagrant_state, MachineState.BROKEN)
             detail = "" if vagrant_state in _STATES else f"Vagrant's state is {vagrant_state}"
             if vagrant_state == "not_created":
                 # The hypervisor may have a machine that Vagrant no longer knows.
-                if not vagrant_provider.exists(shape["provider"], entry["name"]):
+                if not vagrant_provider.exists(shape["provider"], instance_of(entry)):
                     continue
                 detail = "Vagrant no longer knows it"
             if not folder.host_keys(entry["name"]):
@@ -214,6 +215,14 @@ class VagrantDriver:
                 )
             )
         return machines
+
+    def discover(self, cluster: ClusterSpec) -> tuple[list[MachineSpec], frozenset[str]]:
+        """Return the machines and the ``shared_names`` of a cluster whose state is lost."""
+        shape = ShapeFolder(cluster).read() or {"machines": []}
+        existing = {machine.name for machine in self.machines(cluster)}
+        entries = [entry for entry in shape["machines"] if entry["name"] in existing]
+        shared = [entry["name"] for entry in entries if instance_of(entry) != entry["name"]]
+        return [spec_of(entry) for entry in entries], frozenset(shared)
 
     def subnet(self, cluster: ClusterSpec) -> str | None:
         shape = ShapeFolder(cluster).read()
@@ -238,14 +247,15 @@ class VagrantDriver:
     def stop(self, cluster: ClusterSpec, name: str, *, kill: bool = False) -> None:
         self._require_shape(cluster, name)
         if self._state(cluster, name) is MachineState.RUNNING:
-            self._vagrant(cluster, name).halt(vm_name=name, force=kill)
+            instance = ShapeFolder(cluster).instance_name(name)
+            self._vagrant(cluster, name).halt(vm_name=instance, force=kill)
 
     def check_resize(self, cluster: ClusterSpec, specs: Sequence[MachineSpec]) -> None:
         sizes.check(specs)
-        names = {spec.name for spec in specs}
+        names = {ShapeFolder(cluster).instance_name(spec.name): spec.name for spec in specs}
         for status in self._vagrant(cluster).status():
             if status.name in names:
-                sizes.refuse_suspended(status.name, status.state)
+                sizes.refuse_suspended(names[status.name], status.state)
 
     def resize(self, cluster: ClusterSpec, spec: MachineSpec) -> None:
         with self._shape_lock:
@@ -289,14 +299,19 @@ class VagrantDriver:
             folder.write(shape)
         return shape
 
-    def _refuse_conflicts(self, shape: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
+    def _refuse_conflicts(
+        self, folder: ShapeFolder, shape: Mapping[str, Any], specs: Sequence[MachineSpec]
+    ) -> None:
         """Raise UsageError unless the machines fit the cluster's hypervisor and subnet."""
         refuse_other_hypervisor(shape, self._options)
         provider, known = shape["provider"], {entry["name"] for entry in shape["machines"]}
+        if provider == "libvirt":
+            _refuse_same_disk_names(known | {spec.name for spec in specs})
         for spec in specs:
-            if spec.name not in known and vagrant_provider.exists(provider, spec.name):
+            instance = folder.instance_name(spec.name)
+            if spec.name not in known and vagrant_provider.exists(provider, instance):
                 raise UsageError(
-                    f"{provider} already has a machine or disk {spec.name} that provision did not "
+                    f"{provider} already has a machine or disk {instance} that provision did not "
                     "create",
                     hint="use another name with --cluster, or remove it",
                 )
@@ -311,15 +326,16 @@ class VagrantDriver:
         return shape
 
     def _state(self, cluster: ClusterSpec, name: str) -> MachineState:
-        for status in self._vagrant(cluster).status(vm_name=name):
-            if status.name == name and status.state != "not_created":
+        instance = ShapeFolder(cluster).instance_name(name)
+        for status in self._vagrant(cluster).status(vm_name=instance):
+            if status.name == instance and status.state != "not_created":
                 return _STATES.get(status.state, MachineState.BROKEN)
         return MachineState.ABSENT
 
     def _exists(self, cluster: ClusterSpec, shape: Mapping[str, Any], name: str) -> bool:
         """Return whether a machine exists in Vagrant or in the hypervisor."""
         return (
-            vagrant_provider.exists(shape["provider"], name)
+            vagrant_provider.exists(shape["provider"], ShapeFolder(cluster).instance_name(name))
             or self._state(cluster, name) is not MachineState.ABSENT
         )
 
@@ -328,17 +344,18 @@ class VagrantDriver:
     ) -> None:
         failure: MachineError | None = None
         folder = ShapeFolder(cluster)
+        instance = folder.instance_name(name)
         with machine_lock(folder, name, progress) as lock, contextlib.ExitStack() as cleanup:
             if shape["provider"] == "virtualbox" and not folder.host_keys(name):
-                cleanup.enter_context(leftovers.removing_disk_copies(name, progress))
+                cleanup.enter_context(leftovers.removing_disk_copies(instance, progress))
             try:
-                self._vagrant(cluster, name, lock).destroy(vm_name=name)
+                self._vagrant(cluster, name, lock).destroy(vm_name=instance)
             except MachineError as error:
                 failure = error
-            vagrant_provider.remove_machine(shape["provider"], cluster, name)
-            if vagrant_provider.exists(shape["provider"], name):
+            vagrant_provider.remove_machine(shape["provider"], cluster, instance)
+            if vagrant_provider.exists(shape["provider"], instance):
                 raise failure or MachineError(
-                    f"{name} still exists and was not created by provision",
+                    f"{instance} still exists and was not created by provision",
                     host=name,
                     hint=f"remove it with the tools of {shape['provider']}",
                 )
@@ -363,7 +380,7 @@ class VagrantDriver:
         if ssh_problem(address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT):
             from provision.machines.vagrant.command import ssh_config
 
-            options = ssh_config(self._vagrant(cluster), name)
+            options = ssh_config(self._vagrant(cluster), ShapeFolder(cluster).instance_name(name))
             address, port = options["hostname"], int(options["port"])
             if ssh_problem(
                 address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT
@@ -396,6 +413,17 @@ class VagrantDriver:
     def _vagrant(self, cluster: ClusterSpec, name: str = "vagrant", lock: int = -1) -> Command:
         locks = (lock,) if lock >= 0 else ()
         return vagrant(ShapeFolder(cluster), self._timeout, name, locks)
+
+
+def _refuse_same_disk_names(names: set[str]) -> None:
+    """Raise UsageError if a machine's disk would have the name of another's second disk."""
+    for name in sorted(names):
+        if f"{name}_1" in names:
+            raise UsageError(
+                f"libvirt cannot have both {name} and {name}_1, because Vagrant would give two of "
+                "their disks the same name",
+                hint="rename one of them, or use --driver docker",
+            )
 
 
 def _prepare_box(spec: MachineSpec, provider: str, progress: Progress) -> str:

@@ -208,9 +208,11 @@ def docker_part(specs: Sequence[MachineSpec], progress: Progress) -> dict[str, A
         ]
     if Path("/lib/modules").is_dir():
         arguments.append("--volume=/lib/modules:/lib/modules:ro")
-    image = specs[0].image if specs else None
+    requested = [spec.image for spec in specs] or [None]
+    images = {name: NodeImages(engine).ensure(name, progress) for name in dict.fromkeys(requested)}
     return {
-        "image": NodeImages(engine).ensure(image, progress),
+        "image": images[requested[0]],
+        "images": {spec.name: images[spec.image] for spec in specs},
         "nameservers": " ".join(host_limits.nameservers()),
         "create_args": arguments,
     }

@@ -34,6 +34,7 @@ class ShapeFolder:
     """The folder with the Vagrant files of a cluster."""
 
     def __init__(self, cluster: ClusterSpec) -> None:
+        self._cluster = cluster
         self.path = cluster.directory / "vagrant"
         self.shape_file = self.path / "shape.json"
 
@@ -55,6 +56,16 @@ class ShapeFolder:
         self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
         _replace(self.path / "Vagrantfile", resource("Vagrantfile").read_text(encoding="utf-8"))
         _replace(self.shape_file, json.dumps(shape, indent=2) + "\n")
+
+    def instance_name(self, name: str) -> str:
+        """Return a machine's name in Vagrant and in the hypervisor.
+
+        A machine keeps its first name, also if the cluster's state is lost.
+        """
+        for entry in (self.read() or {}).get("machines", ()):
+            if entry["name"] == name:
+                return instance_of(entry)
+        return self._cluster.instance_name(name)
 
     def console(self, name: str) -> Path:
         return self.path / f"{name}.console"
@@ -119,17 +130,29 @@ def network_names(cluster: ClusterSpec) -> tuple[str, str]:
     return f"provision-{cluster.name}", f"provision-{cluster.name}-nat"
 
 
+def instance_of(entry: Mapping[str, Any]) -> str:
+    """Return the name in Vagrant and in the hypervisor, given a machine's settings."""
+    return str(entry.get("instance", entry["name"]))
+
+
 def machine_entry(
-    spec: MachineSpec, subnet: str, console: Path, source: tuple[str, str | None] | None = None
+    spec: MachineSpec,
+    subnet: str,
+    console: Path,
+    source: tuple[str, str | None] | None = None,
+    instance: str = "",
 ) -> dict[str, Any]:
     """Return the settings of one machine for the Vagrantfile.
 
     Parameters:
         source: name and URL of its box; by default those of ``box_of``.
+        instance: its name in Vagrant and in the hypervisor; by default that of the node.
     """
     box, url = source or box_of(spec.image)
     return {
         "name": spec.name,
+        "instance": instance or spec.name,
+        "host_name": spec.host_name or None,
         "index": spec.index,
         "cpus": int(spec.cpus),
         "memory": spec.memory,
@@ -139,6 +162,12 @@ def machine_entry(
         "address": subnets.address(subnets.parse(subnet), spec.index),
         "console": str(console.absolute()),
     }
+
+
+def spec_of(entry: Mapping[str, Any]) -> MachineSpec:
+    """Return the names, CPUs and memory in a machine's settings."""
+    name, host_name = entry["name"], entry.get("host_name") or ""
+    return MachineSpec(name, entry["index"], entry["cpus"], entry["memory"], host_name=host_name)
 
 
 def box_of(image: str | None) -> tuple[str, str | None]:

@@ -39,10 +39,11 @@ def refuse_suspended(name: str, state: str) -> None:
 
 def change(folder: ShapeFolder, shape: Mapping[str, Any], spec: MachineSpec) -> None:
     """Set the size with which a stopped machine starts. Raises MachineError."""
-    if shape["provider"] == "docker" and provider.exists("docker", spec.name):
+    instance = folder.instance_name(spec.name)
+    if shape["provider"] == "docker" and provider.exists("docker", instance):
         # Vagrant sets limits only on new containers, where Docker allows as much swap as memory.
         limits = [f"--memory={spec.memory}m", f"--memory-swap={2 * spec.memory}m"]
-        run_checked(["docker", "update", *limits, f"--cpus={spec.cpus:g}", spec.name], spec.name)
+        run_checked(["docker", "update", *limits, f"--cpus={spec.cpus:g}", instance], spec.name)
     size = {"cpus": int(spec.cpus), "memory": spec.memory}
     entries = [entry | size if entry["name"] == spec.name else entry for entry in shape["machines"]]
     folder.write({**shape, "machines": entries})

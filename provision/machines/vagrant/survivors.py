@@ -22,10 +22,11 @@ def remember(folder: ShapeFolder, provider: str, name: str) -> None:
     """Copy what Vagrant and the hypervisor know about a machine."""
     if provider == "docker" or not (_records(folder, provider, name) / "id").exists():
         return
+    instance = folder.instance_name(name)
     if provider == "libvirt":
-        definition = output_of([*providers.virsh(), "dumpxml", "--inactive", name])
+        definition = output_of([*providers.virsh(), "dumpxml", "--inactive", instance])
     else:
-        settings = output_of(["VBoxManage", "showvminfo", name, "--machinereadable"])
+        settings = output_of(["VBoxManage", "showvminfo", instance, "--machinereadable"])
         definition = "".join(re.findall(r'^CfgFile="(.*)"$', settings, re.M))
     if definition:
         shutil.copytree(_records(folder, provider, name), folder.spare(name), dirs_exist_ok=True)
@@ -38,7 +39,7 @@ def has_disk(folder: ShapeFolder, provider: str, name: str) -> bool:
     if not definition.exists():
         return False
     if provider == "libvirt":
-        return providers.exists(provider, name)
+        return providers.exists(provider, folder.instance_name(name))
     return Path(definition.read_text(encoding="utf-8")).exists()
 
 
@@ -47,10 +48,11 @@ def reattach(folder: ShapeFolder, provider: str, name: str) -> None:
     if not has_disk(folder, provider, name):
         return
     definition, records = folder.spare(name) / _DEFINITION, _records(folder, provider, name)
+    instance = folder.instance_name(name)
     if provider == "libvirt":
-        if not succeeds([*providers.virsh(), "domstate", name]):
+        if not succeeds([*providers.virsh(), "domstate", instance]):
             run_checked([*providers.virsh(), "define", str(definition)], name)
-    elif not providers.exists(provider, name):
+    elif not providers.exists(provider, instance):
         run_checked(["VBoxManage", "registervm", definition.read_text(encoding="utf-8")], name)
     if not (records / "id").exists():
         outdated = shutil.ignore_patterns(_DEFINITION, "index_uuid")
@@ -58,4 +60,4 @@ def reattach(folder: ShapeFolder, provider: str, name: str) -> None:
 
 
 def _records(folder: ShapeFolder, provider: str, name: str) -> Path:
-    return folder.path / ".vagrant" / "machines" / name / provider
+    return folder.path / ".vagrant" / "machines" / folder.instance_name(name) / provider

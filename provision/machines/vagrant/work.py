@@ -139,7 +139,7 @@ def bring_up(
             # By the end of this import, that of a killed run has finished too.
             creation.callback(leftovers.remove_imports)
         lines: Iterator[str] = vagrant(folder, timeout, name, locks).up(
-            vm_name=name,
+            vm_name=folder.instance_name(name),
             provider=provider,
             provision=True if new else None,
             stream_output=True,

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,9 @@ import pytest
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import ClusterSpec, MachineSpec, MachineState
 from provision.machines.vagrant import driver as vagrant_module
+from provision.machines.vagrant import survivors
 from provision.machines.vagrant.driver import VagrantDriver
+from provision.machines.vagrant.options import docker_part
 from provision.machines.vagrant.shape import ShapeFolder, mark
 from tests.unit.machines.fake_vagrant import Fakes, box_list, status
 from tests.waiting import eventually
@@ -445,3 +448,72 @@ def test_a_machine_that_was_destroyed_with_vagrant_gets_new_host_keys(
     driver = prepared_driver(cluster, "lab-node-1")
     ShapeFolder(cluster).pin("lab-node-1", ["ssh-ed25519 old"])
     assert driver.create(cluster, MachineSpec("lab-node-1", 1, 1, 512), quiet).host_keys == (KEY,)
+
+
+def test_the_vms_of_an_inventory_have_the_clusters_prefix_and_their_own_sizes(
+    cluster: ClusterSpec, fakes: Fakes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(vagrant_module, "ssh_problem", lambda *_, **__: None)
+    specs = [MachineSpec("db1", 101, 1, 768), MachineSpec("web.a", 102, 1, 512, host_name="web")]
+    declared = replace(cluster, shared_names=frozenset({"db1", "web.a"}))
+    fakes.answer("virsh -q -c qemu:///system domstate db1", "running")  # the user's own VM
+    driver, reported = VagrantDriver({"provider": "libvirt"}), set()
+    driver.prepare(declared, specs, quiet)
+    driver.create(declared, specs[0], lambda name, _line: reported.add(name))
+    assert reported == {"db1"}
+
+    # From here on, the state is lost.
+    fakes.answer("vagrant status", status(**{"lab.db1": "running", "lab.web.a": "saved"}))
+    fakes.answer("vagrant halt")
+    fakes.answer("vagrant destroy")
+    assert driver.discover(cluster) == (specs, declared.shared_names)
+    with pytest.raises(UsageError, match=r"^web\.a cannot be resized"):
+        driver.check_resize(cluster, specs)
+    driver.stop(cluster, "db1")
+    driver.destroy(cluster, "db1")
+    calls = fakes.calls("vagrant") + virsh_calls(fakes)
+    assert {"up", "halt", "destroy"} <= {call[0] for call in calls if "lab.db1" in call}
+    assert not [word for call in calls for word in call if word.startswith("db1")]
+
+
+@pytest.mark.parametrize(
+    ("names", "message"),
+    [(["db1"], "machine or disk lab.db1"), (["web", "web_1"], "both web and web_1")],
+)
+def test_an_inventorys_names_that_clash_in_libvirt_are_refused(
+    cluster: ClusterSpec, fakes: Fakes, names: list[str], message: str
+) -> None:
+    fakes.answer("virsh -q -c qemu:///system domstate lab.db1", "running")
+    specs = [MachineSpec(name, index, 1, 512) for index, name in enumerate(names, 101)]
+    with pytest.raises(UsageError, match=message):
+        VagrantDriver({"provider": "libvirt"}).check_prepare(
+            replace(cluster, shared_names=frozenset(names)), specs
+        )
+
+
+def test_an_unregistered_vm_of_an_inventory_is_registered_again(
+    cluster: ClusterSpec, fakes: Fakes
+) -> None:
+    folder = ShapeFolder(replace(cluster, shared_names=frozenset({"db1"})))
+    identity = folder.path / ".vagrant/machines/lab.db1/virtualbox/id"
+    identity.parent.mkdir(parents=True)
+    identity.touch()
+    (settings := cluster.directory / "lab.db1.vbox").touch()
+    fakes.install("VBoxManage")
+    fakes.answer("VBoxManage showvminfo lab.db1", f'CfgFile="{settings}"\n')
+    fakes.answer("VBoxManage list vms", '"db1" {of-the-user}\n')
+    fakes.answer("VBoxManage registervm")
+    survivors.remember(folder, "virtualbox", "db1")
+    identity.unlink()
+    survivors.reattach(folder, "virtualbox", "db1")
+    assert ["registervm", str(settings)] in fakes.calls("VBoxManage")
+    assert identity.exists()
+
+
+def test_the_provider_docker_gives_each_machine_its_image(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        "provision.machines.docker.node_image.NodeImages.ensure",
+        lambda _self, image, _progress: image or "default",
+    )
+    specs = [MachineSpec("a", 1), MachineSpec("b", 2, image="trixie")]
+    assert docker_part(specs, quiet)["images"] == {"a": "default", "b": "trixie"}
