@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -21,9 +22,11 @@ MODULES = Path("/lib/modules")
 _SCRIPT = f"""
 limit={host_limits.INOTIFY}
 [ "$(cat $limit)" -ge {host_limits.INOTIFY_NEEDED} ] || echo {host_limits.INOTIFY_NEEDED} > $limit
+echo "inotify $(cat $limit)"
 grep CapBnd /proc/1/status
 cat /etc/resolv.conf
 """
+_RAISE_INOTIFY = f"`sudo sysctl -w fs.inotify.max_user_instances={host_limits.INOTIFY_NEEDED}`"
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,11 +37,13 @@ class EngineHost:
         bounding_mask: Linux capabilities that the Engine can grant; None if unknown.
         nameservers: DNS servers for the nodes, instead of Docker's.
         modules: whether to mount the host's kernel modules.
+        warning: why nodes may not work on this host, and the fix; empty if nothing is known.
     """
 
     bounding_mask: int | None
     nameservers: Sequence[str]
     modules: bool
+    warning: str = ""
 
     @classmethod
     def local(cls) -> EngineHost:
@@ -56,15 +61,35 @@ class EngineHost:
         try:
             output = _run_script(engine, image)
             mask = capabilities.bounding_mask(output)
-            return cls(mask, host_limits.reachable(output), modules=True)
-        except (MachineError, ValueError):
-            return cls(None, (), modules=True)
+        except (MachineError, ValueError) as error:
+            warning = (
+                f"the limits and name servers of the Engine's host are unknown ({error}); if nodes "
+                f"fail to boot, run {_RAISE_INOTIFY} there"
+            )
+            return cls(None, (), modules=True, warning=warning)
+        nameservers = host_limits.reachable(output)
+        return cls(mask, nameservers, modules=True, warning=_inotify_warning(output))
+
+
+def _inotify_warning(output: str) -> str:
+    limit = re.search(r"^inotify (\d+)$", output, re.MULTILINE)
+    if limit is None or int(limit[1]) >= host_limits.INOTIFY_NEEDED:
+        return ""
+    return (
+        f"fs.inotify.max_user_instances is {limit[1]} on the Engine's host, and a container cannot "
+        f"raise it; nodes may fail to boot; run {_RAISE_INOTIFY} there"
+    )
 
 
 def _run_script(engine: Engine, image: str) -> str:
     api = engine.client.api
     with docker_errors("examine the Engine's host"):
-        config = api.create_host_config(pid_mode="host", userns_mode="host", auto_remove=True)
+        config = api.create_host_config(
+            pid_mode="host",
+            userns_mode="host",
+            auto_remove=True,
+            security_opt=["apparmor=unconfined"],  # Docker's profile forbids writes to /proc/sys/fs
+        )
         config["ReadonlyPaths"] = []  # makes /proc/sys writable, for the inotify limit
         container = api.create_container(
             image, entrypoint=["sh", "-c", _SCRIPT], command=[], host_config=config
