@@ -97,7 +97,7 @@ def request_for(old: Declaration, name: str, servers: Sequence[DeclaredNode]) ->
         drain_managers=old.drain_managers,
         autolock=old.autolock,
     )
-    if not numbered:
+    if not any(node.is_numbered or node.is_inventory_machine for node in nodes):
         return request
     request = replace(request, subnet=old.subnet, **asdict(old.defaults))
     if releases := {

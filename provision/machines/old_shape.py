@@ -11,6 +11,7 @@ from typing import Any
 _SIZE = {"cpus": 2, "memory": 2048, "disk": None, "image": None}
 _MACHINE: dict[str, Any] = {**_SIZE, "options": {}, "tls_sans": []}
 _NAMED = ("name", "index", "driver", *_MACHINE)
+_OF_INVENTORY = ("is_inventory_machine", "host_name", "inventory")
 _SETTINGS = {"subnet": None, "insecure_consul": False, "drain_managers": False, "autolock": None}
 _LISTS = {"nodes", "numbers", "named", "managers", "leaders", "releases", "availability", "labels"}
 _LAST_NUMBER = 100
@@ -45,7 +46,7 @@ def to_declaration(shape: Mapping[str, Any], cluster: str) -> dict[str, Any]:
         node["role"] = "manager" if node["index"] in leaders else "worker"
         node["availability"] = shape.get("availability", {}).get(node["name"])
         node["labels"] = shape.get("labels", {}).get(node["name"], {})
-        node["is_numbered"] = node["driver"] is None or node["index"] <= _LAST_NUMBER
+        node["is_numbered"] = _is_counted(node) or node["index"] <= _LAST_NUMBER
     settings = {name: shape.get(name, default) for name, default in _SETTINGS.items()}
     return {"nodes": nodes, "defaults": defaults, **settings}
 
@@ -53,8 +54,8 @@ def to_declaration(shape: Mapping[str, Any], cluster: str) -> dict[str, Any]:
 def to_shape(declaration: Mapping[str, Any]) -> dict[str, Any]:
     """Return the shape with the same nodes as a declaration."""
     nodes, defaults = declaration["nodes"], declaration["defaults"]
-    counted = [node for node in nodes if node["driver"] is None]
-    named = [node for node in nodes if node["driver"] is not None]
+    counted = [node for node in nodes if _is_counted(node)]
+    named = [node for node in nodes if not _is_counted(node)]
     numbers = [node["index"] for node in counted]
     indexes = [node["index"] for node in (*counted, *named)]
     leaders = [node["index"] for node in (*counted, *named) if node["role"] == "manager"]
@@ -63,7 +64,7 @@ def to_shape(declaration: Mapping[str, Any]) -> dict[str, Any]:
         **{name: declaration[name] for name in _SETTINGS},
         "nodes": len(numbers),
         "numbers": [] if numbers == list(range(1, len(numbers) + 1)) else numbers,
-        "named": [{name: node[name] for name in _NAMED} for node in named],
+        "named": [_named_entry(node) for node in named],
         "managers": len(leaders),
         "leaders": [] if leaders == indexes[: len(leaders)] else leaders,
         "releases": {
@@ -74,3 +75,12 @@ def to_shape(declaration: Mapping[str, Any]) -> dict[str, Any]:
         "availability": {n["name"]: n["availability"] for n in nodes if n["availability"]},
         "labels": {node["name"]: node["labels"] for node in nodes if node["labels"]},
     }
+
+
+def _is_counted(node: Mapping[str, Any]) -> bool:
+    return node["driver"] is None and not node.get("is_inventory_machine")
+
+
+def _named_entry(node: Mapping[str, Any]) -> dict[str, Any]:
+    names = (*_NAMED, *_OF_INVENTORY) if node.get("is_inventory_machine") else _NAMED
+    return {name: node[name] for name in names}

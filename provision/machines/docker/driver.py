@@ -149,7 +149,7 @@ class DockerDriver:
                 network=str(network.name),
                 address=address,
                 privileged=self._privileged,
-                host=self._engine_host(image, routable=routable),
+                host=self._engine_host(image, progress, routable=routable),
                 publish_at=None if routable else self._engine.host,
                 disk_limit=spec.disk is not None and disk_note(self._engine.info, [spec]) is None,
             )
@@ -164,14 +164,10 @@ class DockerDriver:
         return self._wait_until_booted(cluster, network, container, progress)
 
     def machines(self, cluster: ClusterSpec) -> list[Machine]:
-        with docker_errors(f"list the machines of {cluster.name}"):
-            containers = self._engine.client.containers.list(
-                all=True, filters={"label": f"{CLUSTER}={cluster.name}"}, ignore_removed=True
-            )
+        containers = self._containers(cluster.name)
         for container in containers:
             require_owner("container", str(container.name), container.labels, cluster)
-        machines = [_machine(container) for container in containers]
-        return sorted(machines, key=lambda machine: machine.index)
+        return [_machine(container) for container in containers]
 
     def subnet(self, cluster: ClusterSpec) -> str | None:
         network = docker_network.find(self._engine, cluster)
@@ -258,16 +254,22 @@ class DockerDriver:
 
     def discover(self, cluster: str) -> tuple[str, list[MachineSpec]]:
         """Return the ID and the machines of a cluster whose state is lost, in any workspace."""
+        containers = self._containers(cluster)
+        identity = containers[0].labels.get(IDENTITY, "") if containers else ""
+        return identity, [_spec(container) for container in containers]
+
+    def shared_names(self, cluster: str) -> frozenset[str]:
+        """Return ``ClusterSpec.shared_names`` for a cluster whose state is lost."""
+        names = {machine_name(container): container.name for container in self._containers(cluster)}
+        return frozenset(name for name, instance in names.items() if instance != name)
+
+    def _containers(self, cluster: str) -> list[Container]:
+        """Return the containers with a cluster's label, ordered by index."""
         with docker_errors(f"list the machines of {cluster}"):
             containers = self._engine.client.containers.list(
                 all=True, filters={"label": f"{CLUSTER}={cluster}"}, ignore_removed=True
             )
-        containers.sort(key=lambda container: _machine(container).index)
-        specs = [
-            MachineSpec(m.name, m.index, m.cpus or 2, m.memory or 2048, image=image)
-            for m, image in ((_machine(c), c.attrs["Config"]["Image"]) for c in containers)
-        ]
-        return containers[0].labels.get(IDENTITY, "") if containers else "", specs
+        return sorted(containers, key=lambda container: int(container.labels.get(INDEX, 0)))
 
     def _find(self, cluster: ClusterSpec, name: str) -> Container | None:
         """Return the machine's container or None. Raise an error if it is not this cluster's."""
@@ -366,7 +368,7 @@ class DockerDriver:
             published=published,
         )
 
-    def _engine_host(self, image: str, *, routable: bool) -> EngineHost:
+    def _engine_host(self, image: str, progress: Progress, *, routable: bool) -> EngineHost:
         """Describe the Engine's host. Another machine than this one is inspected only once."""
         # Without /proc, only a container can read the capabilities of a local Engine.
         if routable and (local := EngineHost.local()).bounding_mask is not None:
@@ -374,6 +376,8 @@ class DockerDriver:
         with self._host_lock:
             if self._host is None:
                 self._host = EngineHost.remote(self._engine, image)
+                if self._host.warning:
+                    progress("", f"warning: {self._host.warning}")
             return self._host
 
     def _remove(self, container: Container) -> None:
@@ -447,6 +451,18 @@ def _is_machine(container: Container | None, cluster: ClusterSpec, name: str) ->
 
 def _address(network: Network, container: Container) -> str:
     return subnets.address(docker_network.subnet_of(network), int(container.labels[INDEX]))
+
+
+def _spec(container: Container) -> MachineSpec:
+    machine, config = _machine(container), container.attrs["Config"]
+    return MachineSpec(
+        machine.name,
+        machine.index,
+        machine.cpus or 2,
+        machine.memory or 2048,
+        image=config["Image"],
+        host_name="" if config["Hostname"] == machine.name else config["Hostname"],
+    )
 
 
 def _machine(container: Container) -> Machine:

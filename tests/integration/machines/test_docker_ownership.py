@@ -93,3 +93,37 @@ def test_down_finds_a_cluster_by_its_labels_when_the_state_is_lost(
     with pytest.raises(UsageError, match="there is no cluster"):
         down(cluster.workspace, store.name, progress=ignore_progress)
     assert not store.directory.exists()
+
+
+@pytest.mark.long
+def test_a_machine_of_an_inventory_leaves_a_container_of_its_name_alone(
+    fresh_lab: Any, engine: docker.DockerClient, request: pytest.FixtureRequest
+) -> None:
+    driver, store = fresh_lab.driver, fresh_lab.store
+    name = f"{store.name}_Web.example.com"
+    spec = MachineSpec(name, 101, 1, 512, host_name="web")
+    cluster = dataclasses.replace(fresh_lab.cluster, shared_names=frozenset({name}))
+    driver.prepare(cluster, [spec], ignore_progress)
+    reported = set()
+    endpoint = driver.create(cluster, spec, lambda machine, _line: reported.add(machine))
+    assert reported - {""} == {name}
+    container = engine.containers.get(f"{store.name}.{name}")
+    assert container.exec_run("hostname").output == b"web\n"
+    assert set(volume_names(container.name)) <= {m.get("Name") for m in container.attrs["Mounts"]}
+    foreign = engine.containers.create(container.image, name=name)
+    request.addfinalizer(lambda: foreign.remove(v=True))
+
+    for known in (cluster, fresh_lab.cluster):  # The second has forgotten the prefix.
+        driver.check_prepare(known, [spec])
+        assert driver.create(known, spec, ignore_progress) == endpoint
+        assert driver.endpoint(known, name) == endpoint
+        assert driver.has_disk(known, name)
+        assert driver.logs(known, name)
+    (discovered,) = driver.discover(store.name)[1]
+    assert dataclasses.replace(discovered, image=None) == spec
+    assert driver.shared_names(store.name) == {name}
+
+    driver.destroy(fresh_lab.cluster, name)
+    assert driver.machines(cluster) == []
+    assert not driver.has_disk(cluster, name)
+    foreign.reload()

@@ -160,6 +160,11 @@ def _node(
             f"'{machine.name}' is the name of a numbered node",
             hint="run `provision up` to create it",
         )
+    if saved is not None and saved.is_inventory_machine:
+        raise UsageError(
+            f"'{machine.name}' is the name of a machine of the cluster's inventory",
+            hint="run `provision up` to create it",
+        )
     settings = {
         key: value
         for key in ("cpus", "memory", "disk", "image")

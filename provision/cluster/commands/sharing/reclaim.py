@@ -46,10 +46,10 @@ from provision.cluster.swarm.install import configure
 from provision.errors import MachineError, Unreachable, UsageError
 from provision.machines.docker.driver import DockerDriver
 from provision.machines.driver import ClusterSpec, MachineSpec, Progress
-from provision.machines.registry import get_driver
 from provision.machines.releases import DEFAULT_RELEASE, RELEASES
 from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
+from provision.machines.vagrant.driver import VagrantDriver
 from provision.runner.events import Subscriber
 from provision.terminal import clean
 from provision.transport.pool import SessionPool
@@ -257,6 +257,7 @@ def _find(
     """Return the cluster without its roles, and the ID in the labels of its containers, if any."""
     if state := store.read():
         cluster = Cluster.from_state(store, state)
+        servers = _without_rehearsed(servers, cluster.declaration.shared_names)
         if unknown := [node.name for node in servers if node.name not in cluster.endpoints]:
             raise UsageError(
                 f"this workspace has a cluster '{store.name}' without {', '.join(unknown)}",
@@ -265,18 +266,22 @@ def _find(
         if state.driver != "docker":
             return cluster, ""
         return cluster, DockerDriver(state.driver_options).discover(store.name)[0]
-    driver, identity, specs = _created_machines(store, options)
+    driver, identity, specs, shared_names = _created_machines(store, options)
     if not specs and not servers:
         raise UsageError(
             f"found no machines of cluster '{store.name}'",
             hint="name its servers, as in `provision cluster reclaim user@address ...`, or select "
             "another name with --cluster",
         )
+    inventories = {node.name: node.inventory for node in servers if node.name in shared_names}
+    servers = _without_rehearsed(servers, shared_names)
     nodes = [
         DeclaredNode(
             **{**dataclasses.asdict(spec), "image": _declared_image(spec.image)},
-            driver=None if spec.index < FIRST_NAMED_INDEX else driver,
+            driver=None if spec.index < FIRST_NAMED_INDEX or spec.name in shared_names else driver,
             is_numbered=spec.index < FIRST_NAMED_INDEX,
+            is_inventory_machine=spec.name in shared_names,
+            inventory=inventories.get(spec.name, ""),
         )
         for spec in specs
     ]
@@ -293,17 +298,25 @@ def _find(
     return Cluster.declared(store, None, declaration, driver, options), identity
 
 
+def _without_rehearsed(
+    servers: Sequence[DeclaredNode], machines: frozenset[str]
+) -> list[DeclaredNode]:
+    """Leave out the hosts of an inventory that has created machines. They must not be contacted."""
+    inventories = {node.inventory for node in servers if node.inventory and node.name in machines}
+    return [node for node in servers if node.inventory not in inventories]
+
+
 def _created_machines(
     store: ClusterStore, options: Mapping[str, str]
-) -> tuple[str, str, list[MachineSpec]]:
-    """Return the driver, the cluster's ID if the machines know it, and the machines."""
+) -> tuple[str, str, list[MachineSpec], frozenset[str]]:
+    """Return the driver, the cluster's ID if it is known, the machines, and their shared names."""
     if (store.directory / "vagrant").is_dir():  # Without this folder, VMs accept no new SSH key.
         spec = ClusterSpec(store.name, store.directory, "", store.private_key)
-        machines = get_driver("vagrant", options).machines(spec)
-        specs = [MachineSpec(m.name, m.index, m.cpus or 2, m.memory or 2048) for m in machines]
-        return "vagrant", "", specs
+        return "vagrant", "", *VagrantDriver(options).discover(spec)
     docker = DockerDriver(options)
-    return "docker", *(("", []) if docker.check() else docker.discover(store.name))
+    if docker.check():
+        return "docker", "", [], frozenset()
+    return "docker", *docker.discover(store.name), docker.shared_names(store.name)
 
 
 def _declared_image(image: str | None) -> str | None:
