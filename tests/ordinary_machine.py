@@ -2,11 +2,13 @@
 
     python -m tests.ordinary_machine
 
-The machine is a QEMU VM made from Debian packages: systemd, cgroup v2, Debian's kernel, and a user
-with sudo who is in no other group. The checkout's last commit is cloned in it.
+The machine is a QEMU VM made from Debian packages: systemd, cgroup v2, Debian's kernel, AppArmor
+with Debian's profiles, and a user with sudo who is in no other group. The checkout's last commit is
+cloned in it.
 
 Nodes are privileged there. A play on one of them tries to change the VM, whose state after `down`
-has to equal that before `up`. After a failure, the VM keeps running.
+has to equal that before `up`. Then a scenario runs on containers. After a failure, the VM keeps
+running.
 """
 
 from __future__ import annotations
@@ -35,7 +37,7 @@ from provision.machines.vagrant.provider import kvm_works
 
 PACKAGES = (
     "linux-image-amd64,systemd-sysv,systemd-resolved,udev,dbus,openssh-server,sudo,git,make,python3,"
-    "iproute2,ca-certificates"
+    "iproute2,ca-certificates,apparmor,apparmor-profiles"
 )
 USER = "user"
 KEEP = "keep"  # this file marks the folder of a VM that keeps running
@@ -60,7 +62,7 @@ install -m 0600 -o {USER} -g {USER} /tmp/key.pub /home/{USER}/.ssh/authorized_ke
 rm /tmp/key.pub
 echo '%sudo ALL=(ALL:ALL) NOPASSWD: ALL' >/etc/sudoers.d/unattended
 printf '[Match]\\nName=eth0\\n[Network]\\nDHCP=ipv4\\n' >/etc/systemd/network/eth0.network
-systemctl enable systemd-networkd systemd-resolved ssh
+systemctl enable systemd-networkd systemd-resolved ssh apparmor
 echo ordinary >/etc/hostname
 printf '127.0.0.1 localhost\\n127.0.1.1 ordinary\\n' >/etc/hosts
 update-ca-certificates
@@ -70,6 +72,13 @@ PRINT_FACTS = """
 . /etc/os-release
 echo "$PRETTY_NAME, kernel $(uname -r), $(stat -f -c %T /sys/fs/cgroup), $(python3 --version)"
 id
+"""
+
+# Debian's kernel turns AppArmor on, but without profiles it confines nothing.
+REQUIRE_APPARMOR = """
+set -e
+systemctl is-active apparmor
+sudo grep -c '(enforce)$' /sys/kernel/security/apparmor/profiles
 """
 
 FIND_FOREIGN_FILE = f"find ~ ! -user {USER} -print -quit"
@@ -114,6 +123,44 @@ HARDENING = """
         - cd /var/lib/docker; head -c 1M /dev/zero >swap; mkswap swap; swapon swap
       environment: {TZ: EST5}
 """
+
+# The VM may reach no registry, so the platforms use the node image without its entry point.
+BUILD_PLATFORM_IMAGE = """
+set -e
+base=$(sudo docker images --format '{{.Repository}}:{{.Tag}}' provision-node | head -n 1)
+container=$(sudo docker create --entrypoint= "$base" sh)
+sudo docker commit --change 'ENTRYPOINT ["env"]' "$container" ordinary-platform
+sudo docker rm --volumes "$container"
+"""
+
+SCENARIO = {
+    "molecule.yml": """
+driver: {name: docker}
+platforms:
+  - {name: plain, image: ordinary-platform, pre_build_image: true}
+  - {name: booted, image: ordinary-platform, pre_build_image: true, command: /sbin/init,
+     systemd: true, tmpfs: [/run]}
+""",
+    "converge.yml": """
+- hosts: all
+  tasks:
+    - name: Use sudo, whose helper unix_chkpwd can get a profile of the host
+      command: sudo -u provision sudo -n true
+      changed_when: false
+    - name: Start a service
+      systemd: {name: cron, state: started}
+      when: inventory_hostname == 'booted'
+""",
+    "verify.yml": """
+- hosts: all
+  vars:
+    profiles: {plain: docker-default (enforce), booted: unconfined}
+  tasks:
+    - name: Check the container's AppArmor profile
+      command: grep -F '{{ profiles[inventory_hostname] }}' /proc/1/attr/current
+      changed_when: false
+""",
+}
 
 DEMO = "make demo"
 PRINT_STATE = "sudo python3 ~/host_state.py"
@@ -240,10 +287,25 @@ def problems_of(guest: Guest, command: str) -> Iterator[str]:
         if hours := guest.hardware_clock_offset() - offset_before:
             changes.append(f"its hardware clock has moved by {hours} hours")
         yield from (f"the host has changed: {change}" for change in changes)
+        try:
+            run_scenario(guest)
+        except click.ClickException as error:
+            yield error.message
     else:
         guest.run(f"cd provision && {command}", terminal=True)
     if foreign_file := guest.run(FIND_FOREIGN_FILE):
         yield f"this file does not belong to {USER}: {foreign_file}"
+
+
+def run_scenario(guest: Guest) -> None:
+    """Test a scenario on a confined container, and on one that runs systemd."""
+    guest.run(BUILD_PLATFORM_IMAGE)
+    guest.run("mkdir -p role/molecule/default")
+    for name, text in SCENARIO.items():
+        guest.write(f"role/molecule/default/{name}", text)
+    output = guest.run("cd role && ~/provision/.venv/bin/provision test molecule/default")
+    if "used the real image" not in output:
+        raise click.ClickException("the scenario ran on stand-ins instead of its platforms")
 
 
 def format_duration(seconds: float) -> str:
@@ -360,6 +422,7 @@ def main(release: str, memory: int, command: str) -> None:
         make_disk(folder, release)
         with boot(folder, memory) as guest:
             facts = guest.run(PRINT_FACTS)
+            guest.run(REQUIRE_APPARMOR)
             clone(guest)
             started = time.monotonic()
             if problems := list(problems_of(guest, command)):
