@@ -97,7 +97,9 @@ def request_for(old: Declaration, name: str, servers: Sequence[DeclaredNode]) ->
         drain_managers=old.drain_managers,
         autolock=old.autolock,
     )
-    if not any(node.is_numbered or node.is_inventory_machine for node in nodes):
+    if any(node.is_inventory_machine for node in nodes):
+        request = replace(request, limit=old.limit, machine_overrides=old.machine_overrides)
+    elif not numbered:
         return request
     request = replace(request, subnet=old.subnet, **asdict(old.defaults))
     if releases := {

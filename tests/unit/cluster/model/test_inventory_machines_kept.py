@@ -23,8 +23,9 @@ def test_a_shape_lists_them_as_named_machines():
     assert shape.declaration("lab") == DECLARATION
 
 
-def test_a_rebuild_keeps_their_names_sizes_and_subnet():
-    assert apply(request_for(DECLARATION, "copy", ()), "copy", None) == DECLARATION
+def test_a_rebuild_keeps_their_names_sizes_subnet_and_limit():
+    old = replace(DECLARATION, limit="!web2", machine_overrides={"machine_cpus": "2"})
+    assert apply(request_for(old, "copy", ()), "copy", None) == old
 
 
 def test_a_restore_drill_has_numbered_nodes_without_the_inventory():
