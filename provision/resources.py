@@ -20,3 +20,12 @@ def resource(*parts: str) -> Path:
         if path.exists():
             return path
     raise FileNotFoundError("/".join(parts))
+
+
+def shipped_collection() -> Path:
+    """Return the folder of the collection ``provision.cluster``.
+
+    It is next to the package, because Ansible searches ``sys.path``. In a checkout, it is a link
+    to ``playbooks``.
+    """
+    return _PACKAGE.parent / "ansible_collections" / "provision" / "cluster"

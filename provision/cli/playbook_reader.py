@@ -120,7 +120,11 @@ class PlaybookReader:
         """Return a playbook's file, given its path or its fully qualified name in a collection."""
         if path.exists() or path.name.count(".") < 2:
             return path
-        return configured_catalog(self._configured).foreign.collections.playbook(str(path)) or path
+        collections = configured_catalog(self._configured).foreign.collections
+        file = collections.playbook(str(path))
+        if file is None and (hint := collections.playbook_hint(str(path))):
+            raise PlaybookError(f"there is no playbook '{path}'", hint=hint)
+        return file or path
 
     def use_vars_plugins(self, inventory: Inventory) -> None:
         """Add the variables of vars plugins to an inventory. Call this after ``playbooks``."""

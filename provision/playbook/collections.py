@@ -11,11 +11,13 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from provision.errors import DataError
+from provision.errors import DataError, nearest
 from provision.installed_ansible import installed_ansible
 from provision.located import plain_yaml
+from provision.resources import shipped_collection
 
 BUILTIN = ("ansible.builtin", "ansible.legacy")
+SHIPPED = "provision.cluster"
 DEFAULT_PATH = (Path("~/.ansible/collections"), Path("/usr/share/ansible/collections"))
 _FOLDER = "ansible_collections"
 
@@ -38,7 +40,8 @@ class Collections:
     """Find collections and what they contain.
 
     Parameters:
-        path: folders of collections, which come before those of the installed Ansible.
+        path: folders of collections, which come before the shipped collection and those of the
+            installed Ansible.
     """
 
     def __init__(self, path: Sequence[Path] = DEFAULT_PATH) -> None:
@@ -62,7 +65,9 @@ class Collections:
         """Return the folder of a collection such as ``community.general``, or None."""
         if name not in self._cache:
             namespace, _, short = name.partition(".")
-            paths = (folder / namespace / short for folder in self.folders())
+            paths = [folder / namespace / short for folder in self.folders()]
+            if name == SHIPPED:
+                paths.insert(len(self._playbook_folders) + len(self._path), shipped_collection())
             self._cache[name] = next((path for path in paths if path.is_dir()), None)
         return self._cache[name]
 
@@ -86,6 +91,26 @@ class Collections:
         paths = (folder / "playbooks" / f"{stem}.{ending}" for ending in ("yml", "yaml", "json"))
         return next((path for path in paths if path.is_file()), None)
 
+    def playbook_names(self, collection: str) -> list[str]:
+        """Return the short names of a collection's playbooks."""
+        folder = self.find(collection)
+        return sorted({path.stem for path in folder.glob("playbooks/*.y*ml")}) if folder else []
+
+    def role_names(self, collection: str) -> list[str]:
+        """Return the short names of a collection's roles."""
+        folder = self.find(collection)
+        return sorted(path.name for path in folder.glob("roles/*/")) if folder else []
+
+    def playbook_hint(self, name: str) -> str | None:
+        """Return a hint for a missing playbook, if its name starts with an installed collection."""
+        collection, short = split_name(name)
+        names = self.playbook_names(collection) if collection and "/" not in name else []
+        if not names:
+            return None
+        if match := nearest(short, names):
+            return f"did you mean '{collection}.{match}'?"
+        return f"run `provision doc {collection}` to list its playbooks"
+
     def folders(self) -> list[Path]:
         """Return all folders of collections, highest precedence first."""
         ansible = installed_ansible()
@@ -103,7 +128,7 @@ class Collections:
             for entry in folder.glob("*/*")
             if (entry / "plugins").is_dir() or (entry / "roles").is_dir()
         }
-        return sorted(names)
+        return sorted({*names, SHIPPED})
 
     def route(self, kind: str, collection: str, name: str) -> Route:
         """Return a collection's routing entry for a plugin.

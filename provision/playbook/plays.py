@@ -127,6 +127,8 @@ def _import_playbook(
         names = " -> ".join(playbook.name for playbook in (*chain, target))
         raise PlaybookError(f"this playbook imports itself: {names}", at=place)
     if not target.is_file():
+        if suggestion := state.catalog.foreign.collections.playbook_hint(name):
+            raise PlaybookError(f"there is no playbook '{name}'", at=place, hint=suggestion)
         raise PlaybookError(f"there is no playbook '{target}'", at=place)
     own_settings = read_settings(keywords, "role", state, at)
     inner_state = replace(state, base=target.parent)

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from provision.errors import Location, MissingFile, PlaybookError, did_you_mean, nearest
-from provision.playbook.collections import Collections, split_name
+from provision.playbook.collections import SHIPPED, Collections, split_name
 from provision.playbook.model import Role
 
 _SUFFIXES = (".yml", ".yaml", ".json", "")
@@ -90,19 +90,18 @@ def find_role(
         raise MissingFile(
             f"there is no role '{name}'",
             at=at,
-            hint=did_you_mean(short, [entry.name for entry in _entries(path / "roles")])
-            or _location_hint([path])
+            hint=did_you_mean(short, installed.role_names(collection))
+            or f"run `provision doc {collection}` to list the roles in {path}"
             if path
             else f"`ansible-galaxy collection install {collection}` installs its collection",
         )
     roles = [entry.name for folder in folders[:-1] for entry in _entries(folder) if entry.is_dir()]
-    raise MissingFile(
-        f"there is no role '{name}'",
-        at=at,
-        hint=f"run `ansible-galaxy role install {name}`, or {_location_hint(folders)}"
-        if re.fullmatch(r"[\w-]+\.[\w-]+", name)
-        else did_you_mean(name, roles) or _location_hint(folders),
-    )
+    hint = did_you_mean(name, roles) or _location_hint(folders)
+    if (shipped := name.removeprefix("provision.")) in installed.role_names(SHIPPED):
+        hint = f"write '{SHIPPED}.{shipped}' for the shipped role, or {hint}"
+    elif re.fullmatch(r"[\w-]+\.[\w-]+", name):
+        hint = f"run `ansible-galaxy role install {name}`, or {_location_hint(folders)}"
+    raise MissingFile(f"there is no role '{name}'", at=at, hint=hint)
 
 
 def _followed(folder: Path) -> Path:

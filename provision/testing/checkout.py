@@ -20,7 +20,7 @@ from provision.installed_ansible import installed_ansible
 from provision.located import load_yaml
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
-from provision.playbook.collections import DEFAULT_PATH
+from provision.playbook.collections import DEFAULT_PATH, SHIPPED
 from provision.testing.tools import AnsibleConfig, show
 
 _REQUIREMENTS = (
@@ -60,7 +60,8 @@ class Checkout:
     def install(self, files: Sequence[Path], configured: AnsibleConfig) -> list[Path]:
         """Install what these files and galaxy.yml require, and return the folders in the cache."""
         wanted = [(file, load_yaml(file)) for file in dict.fromkeys(files)]
-        if self.collection:
+        # provision has its own versions of all modules that the shipped roles use.
+        if self.collection and ".".join(_collection_name(self.collection)) != SHIPPED:
             galaxy = self.collection / "galaxy.yml"
             versions = _mapping(_mapping(load_yaml(galaxy)).get("dependencies"))
             entries = [{"name": name, "version": version} for name, version in versions.items()]
@@ -104,8 +105,7 @@ class Checkout:
         if self.role:
             yield from ((f"roles/{name}", self.role) for name in _role_names(self.role))
         if self.collection:
-            galaxy = _mapping(load_yaml(self.collection / "galaxy.yml"))
-            words = [str(galaxy.get(key, "")) for key in ("namespace", "name")]
+            words = _collection_name(self.collection)
             if all(map(_NAME.fullmatch, words)):
                 yield "/".join(["ansible_collections", *words]), self.collection
 
@@ -132,6 +132,12 @@ def ansible_program(name: str) -> str | None:
 
 def _mapping(value: Any) -> Mapping[str, Any]:
     return value if isinstance(value, dict) else {}
+
+
+def _collection_name(collection: Path) -> list[str]:
+    """Return the namespace and the name in a collection's galaxy.yml."""
+    galaxy = _mapping(load_yaml(collection / "galaxy.yml"))
+    return [str(galaxy.get(key, "")) for key in ("namespace", "name")]
 
 
 def _role_names(role: Path) -> list[str]:

@@ -17,7 +17,8 @@ def test_ansible_lint_finds_nothing(tmp_path: Path) -> None:
     lint = ansible_venv.program("ansible-lint")
     folder = resource("playbooks")
     # List each file, so that ansible-lint does not skip those that it does not recognize.
-    playbooks_and_roles = [*sorted(folder.glob("*.yml")), *sorted((folder / "roles").iterdir())]
+    playbooks = sorted({*folder.glob("*.yml")} - {folder / "galaxy.yml"})
+    playbooks_and_roles = [*playbooks, *sorted((folder / "roles").iterdir())]
     environment = {
         **os.environ,
         "ANSIBLE_HOME": str(tmp_path),

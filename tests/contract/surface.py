@@ -129,7 +129,8 @@ def _shipped_files() -> Found:
         yield ("program", name), {}
     playbooks = ROOT / "playbooks"
     for path in (*playbooks.glob("*.yml"), *playbooks.glob("stacks/*.yml")):
-        yield ("playbook", str(path.relative_to(playbooks))), {}
+        if path.name != "galaxy.yml":
+            yield ("playbook", str(path.relative_to(playbooks))), {}
     for folder in filter(Path.is_dir, (playbooks / "roles").iterdir()):
         yield from role(folder)
     schema = ROOT / "provision" / "cluster" / "provision.schema.json"

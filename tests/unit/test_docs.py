@@ -98,11 +98,10 @@ def test_example_of_a_role_is_valid(
         assert example.keys() <= {"monitoring", *_role_variables()}
         return
     for entry in (entry for play in example for entry in play["roles"]):
-        variables = role_variables(entry["role"])
+        variables = role_variables(entry["role"].removeprefix("provision.cluster."))
         required = {name for name, spec in variables.items() if spec.get("required")}
         assert required <= entry.keys() - {"role"} <= variables.keys()
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("ANSIBLE_ROLES_PATH", str(ROLES))
     Path("site.yml").write_text(text)
     assert run(["play", "site.yml", "-i", "node,", "--syntax-check", "--strict"]) == 0
 

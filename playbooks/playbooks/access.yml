@@ -1,0 +1,3 @@
+---
+- name: Run access.yml
+  ansible.builtin.import_playbook: ../access.yml

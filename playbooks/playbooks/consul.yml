@@ -1,0 +1,3 @@
+---
+- name: Run consul.yml
+  ansible.builtin.import_playbook: ../consul.yml

@@ -1,0 +1,3 @@
+---
+- name: Run consul_file.yml
+  ansible.builtin.import_playbook: ../consul_file.yml

@@ -1,0 +1,3 @@
+---
+- name: Run consul_tokens.yml
+  ansible.builtin.import_playbook: ../consul_tokens.yml

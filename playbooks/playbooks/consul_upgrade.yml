@@ -1,0 +1,3 @@
+---
+- name: Run consul_upgrade.yml
+  ansible.builtin.import_playbook: ../consul_upgrade.yml

@@ -1,0 +1,3 @@
+---
+- name: Run docker.yml
+  ansible.builtin.import_playbook: ../docker.yml

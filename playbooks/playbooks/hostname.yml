@@ -1,0 +1,3 @@
+---
+- name: Run hostname.yml
+  ansible.builtin.import_playbook: ../hostname.yml

@@ -1,0 +1,3 @@
+---
+- name: Run install.yml
+  ansible.builtin.import_playbook: ../install.yml

@@ -1,0 +1,3 @@
+---
+- name: Run monitoring.yml
+  ansible.builtin.import_playbook: ../monitoring.yml

@@ -1,0 +1,3 @@
+---
+- name: Run registry.yml
+  ansible.builtin.import_playbook: ../registry.yml

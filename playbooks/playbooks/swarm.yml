@@ -1,0 +1,3 @@
+---
+- name: Run swarm.yml
+  ansible.builtin.import_playbook: ../swarm.yml

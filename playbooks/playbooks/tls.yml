@@ -1,0 +1,3 @@
+---
+- name: Run tls.yml
+  ansible.builtin.import_playbook: ../tls.yml

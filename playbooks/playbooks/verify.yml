@@ -1,0 +1,3 @@
+---
+- name: Run verify.yml
+  ansible.builtin.import_playbook: ../verify.yml
