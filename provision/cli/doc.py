@@ -1,9 +1,10 @@
-"""provision doc: list the modules, or show the documentation of one."""
+"""provision doc: list the modules, or document a module, a collection or one of its roles."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -20,7 +21,11 @@ if TYPE_CHECKING:
 @click.argument("module", required=False)
 @common_options
 def command(module: str | None) -> None:
-    """Show a module's documentation, or list the modules."""
+    """Show a module's documentation, or list the modules.
+
+    For a collection, such as provision.cluster, list its roles and playbooks. For one of its roles,
+    such as provision.cluster.swarm, list the variables.
+    """
     from provision.playbook.foreign import ForeignSpec
     from provision.runner.catalog import catalog as load_catalog
 
@@ -34,6 +39,8 @@ def command(module: str | None) -> None:
         return
     spec = catalog.find(module)
     if spec is None:
+        if _show_from_collection(module):
+            return
         raise UsageError(
             f"there is no module '{module}'",
             hint=did_you_mean(module, catalog.names()) or "run `provision doc` to list the modules",
@@ -42,6 +49,67 @@ def command(module: str | None) -> None:
         _show_foreign(spec)
     else:
         _show(spec)
+
+
+def _show_from_collection(name: str) -> bool:
+    """Show a collection, or its role and playbook of this name. Return whether any exists."""
+    from provision.cli.ansible_cfg import ansible_settings
+    from provision.playbook.collections import DEFAULT_PATH, Collections, split_name
+
+    installed = Collections(ansible_settings().get("collections_path", DEFAULT_PATH))
+    installed.add_playbook(Path.cwd())
+    collection, short = split_name(name) if name.count(".") > 1 else (name, "")
+    folder = installed.find(collection) if collection in installed.names() else None
+    if folder is None:
+        return False
+    roles, playbooks = installed.role_names(collection), installed.playbook_names(collection)
+    if not short:
+        for title, names in (("roles", roles), ("playbooks", playbooks)):
+            heading(title)
+            click.echo("\n".join(f"  {collection}.{entry}" for entry in names) or "  none")
+        click.echo(f"\nfolder: {folder}\ncollections path: {folder.parents[2]}")
+    if short in roles:
+        _show_role(name, folder / "roles" / short)
+    if short in playbooks:
+        click.echo(f"playbook: {installed.playbook(name)}")
+    return not short or short in (*roles, *playbooks)
+
+
+def _show_role(name: str, folder: Path) -> None:
+    from provision.located import load_yaml
+    from provision.playbook.search import find_in_role
+
+    file = find_in_role(folder, "meta", "argument_specs") or find_in_role(folder, "meta", "main")
+    for entry_point, spec in _sections(file and load_yaml(file), "argument_specs").items():
+        heading(name if entry_point == "main" else f"{name}, tasks_from: {entry_point}")
+        click.echo(f"  {spec.get('short_description', '')}\n")
+        _show_params(_role_params(spec), "  ")
+        click.echo()
+    click.echo(f"role: {folder}")
+
+
+def _role_params(spec: dict[str, Any]) -> tuple[Param, ...]:
+    params = []
+    for name, option in _sections(spec, "options").items():
+        text = option.get("description", "")
+        keys = option.keys() & {"type", "elements", "required", "default", "choices"}
+        params.append(
+            Param(
+                name,
+                " ".join(map(str, text)) if isinstance(text, list) else text,
+                options=_role_params(option),
+                **{key: option[key] for key in keys},
+            )
+        )
+    return tuple(params)
+
+
+def _sections(parent: Any, key: str) -> dict[str, dict[str, Any]]:
+    """Return the mappings below a key. `play --syntax-check` reports values of other types."""
+    sections = parent.get(key) if isinstance(parent, dict) else None
+    if not isinstance(sections, dict):
+        return {}
+    return {name: value if isinstance(value, dict) else {} for name, value in sections.items()}
 
 
 def _show_foreign(spec: ForeignSpec) -> None:
