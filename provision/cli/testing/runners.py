@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import io
 import json
 import os
@@ -10,7 +11,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import redirect_stdout
+from contextlib import redirect_stdout, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -23,7 +24,10 @@ from provision.cli.ansible_cfg import read_settings
 from provision.cli.context import Settings
 from provision.errors import EXIT_ABORTED, UsageError
 from provision.inventory.vault import Vault
+from provision.machines.places import cache_directory
+from provision.playbook.collections import DEFAULT_PATH
 from provision.report.record import Outcome, PlayRecord, TaskRecord
+from provision.resources import shipped_collection
 from provision.runner.events import Status
 from provision.testing.tools import Runner
 from provision.testing.verdict import PlaybookRun
@@ -112,7 +116,7 @@ class AnsibleRunner:
             vault_ids = [f"--vault-id={name}@/dev/fd/{file}" for name, file in files.items()]
             code = processes.run(
                 [ANSIBLE, *vault_ids, *arguments],
-                env={**os.environ, **color, **variables},
+                env={**os.environ, **color, **_collections_path(), **variables},
                 pass_fds=list(files.values()),
                 stdin=processes.INHERIT,
                 grace=10,
@@ -121,6 +125,21 @@ class AnsibleRunner:
         if code == EXIT_ABORTED:
             raise KeyboardInterrupt
         return code if code >= 0 else 1
+
+
+def _collections_path() -> dict[str, str]:
+    """Return the variable with which an Ansible in any environment finds the shipped collection."""
+    # site-packages itself may hold further collections, which would hide those of that Ansible.
+    namespace = shipped_collection().parent
+    key = hashlib.sha256(os.fsencode(namespace)).hexdigest()[:16]
+    folder = cache_directory() / "collections" / key / "ansible_collections"
+    folder.mkdir(parents=True, exist_ok=True)
+    with suppress(FileExistsError):
+        (folder / namespace.name).symlink_to(namespace)
+    home = Path(os.environ.get("ANSIBLE_HOME", "~/.ansible"))
+    default = (home / "collections", *DEFAULT_PATH[1:])
+    configured = read_settings(os.environ, warn=False).get("collections_path", default)
+    return {"ANSIBLE_COLLECTIONS_PATH": os.pathsep.join(map(str, (*configured, folder.parent)))}
 
 
 def _record(entries: Iterable[dict[str, Any]], run: PlaybookRun, *, is_rescued: bool) -> None:
