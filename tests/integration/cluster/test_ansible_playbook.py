@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import subprocess
 import time
 import uuid
@@ -13,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from provision.resources import resource
-from tests.compat import ansible_venv
+from tests.compat import ansible_venv, distributions
 from tests.integration.cluster.conftest import HEALTH_TIMEOUT, CommandLine
 from tests.integration.command_line import changes
 from tests.integration.conftest import image_with_docker
@@ -22,6 +23,13 @@ from tests.software import SOFTWARE
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1500)]
 
 PLAYBOOKS = ("copy/site.yml", "copy/monitoring.yml")
+
+OWN_PLAYBOOK = """
+- import_playbook: provision.cluster.consul
+- hosts: swarm_managers:swarm_workers
+  become: true
+  roles: [provision.cluster.swarm]
+"""
 
 INSTALL_PYTHON_APT = ("--become", "-m", "apt", "-a", "name=apt")
 """The apt module installs python3-apt when it first runs, which it cannot do under Mitogen."""
@@ -39,6 +47,7 @@ def run_ansible(cluster: CommandLine, name: str, *arguments: str, strategy: str)
             ANSIBLE_NOCOLOR="1",
             ANSIBLE_STRATEGY=strategy,
             ANSIBLE_STRATEGY_PLUGINS=str(plugins),
+            PYTHONPATH=str(cluster.folder / "site-packages"),
         ),
         cwd=cluster.folder,
         capture_output=True,
@@ -52,11 +61,19 @@ def run_ansible(cluster: CommandLine, name: str, *arguments: str, strategy: str)
 def test_ansible_playbook_forms_a_cluster_that_bootstrap_leaves_unchanged(tmp_path: Path) -> None:
     cluster = CommandLine(tmp_path, f"t{uuid.uuid4().hex[:6]}")
     node = ("--nodes", "1", "--driver", "docker", "--image", image_with_docker())
+    distributions.install_wheel(tmp_path / "site-packages")
+    (tmp_path / "own.yml").write_text(OWN_PLAYBOOK)
     try:
         cluster.run("up", *node, "--no-install")
         run_ansible(cluster, "ansible", "all", *INSTALL_PYTHON_APT, strategy="linear")
-        arguments = ("-e", "docker_python_sdk=true", str(resource("playbooks", "site.yml")))
+        arguments = ("-e", "docker_python_sdk=true", "provision.cluster.site")
         run_ansible(cluster, "ansible-playbook", *arguments, strategy="mitogen_linear")
+        shutil.rmtree(tmp_path / "site-packages")
+        distributions.install_archive(tmp_path / "ansible")
+        output = run_ansible(cluster, "ansible-playbook", "own.yml", strategy="mitogen_linear")
+        assert re.findall(r"changed=(\d+)", output) == ["0"]
+        output = cluster.run("play", "provision.cluster.site", "own.yml").stdout
+        assert set(re.findall(r"changed=(\d+)", output)) == {"0"}
         assert changes(cluster.run("bootstrap").stdout) == 0
         assert not any(cluster.verify().values())
     finally:
