@@ -86,6 +86,8 @@ SECTIONS = {
     },
     "Ansible": {
         "ANSIBLE_CONFIG": "Path of `ansible.cfg`, or of its folder.",
+        "ANSIBLE_HOME": "Only for `test --runner ansible-playbook`: the folder whose "
+        "`collections` Ansible searches by default.",
     },
 }
 """Maps each heading to its rows. A row's key has one or more names, separated by spaces."""
