@@ -6,6 +6,7 @@ import math
 import os
 import shlex
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -40,7 +41,9 @@ def servers(path: str) -> list[DeclaredNode]:
 def _server(path: str, inventory: Inventory, host: Host) -> DeclaredNode:
     given = passwords.current()
     name = str(host.name)  # a plain string, without its location in the file
-    scope = source.scope_of(inventory, host, given.variables, inventory.vault)
+    # As in Ansible's commands without a playbook, paths of keys start at the current folder.
+    extra = {"playbook_dir": str(Path.cwd()), **given.variables}
+    scope = source.scope_of(inventory, host, extra, inventory.vault)
     try:
         # Passwords are rendered when they are needed, and never reach the stored node.
         wanted = (resolver.NAMES - names.PASSWORDS) | names.SERVER_OPTIONS.keys()
@@ -49,7 +52,7 @@ def _server(path: str, inventory: Inventory, host: Host) -> DeclaredNode:
         error.host = name
         error.hint = error.hint or "define it in the inventory; facts are not known before a login"
         raise
-    _refuse_secret_arguments(inventory, host, variables)
+    _refuse_secret_arguments(inventory, host, variables, extra)
     defaults = given.connection_defaults(path)
     target, become = _connection(name, variables, defaults)
     options = {
@@ -72,10 +75,9 @@ def _server(path: str, inventory: Inventory, host: Host) -> DeclaredNode:
 
 
 def _refuse_secret_arguments(
-    inventory: Inventory, host: Host, variables: Mapping[str, Any]
+    inventory: Inventory, host: Host, variables: Mapping[str, Any], extra: Mapping[str, Any]
 ) -> None:
     arguments = {name: variables[name] for name in _ARGUMENTS if variables.get(name)}
-    extra = passwords.current().variables
     if arguments and (found := secrets.from_vault(inventory, host, extra, arguments)):
         raise UsageError(
             f"{found[0]} uses a value from a vault, but a cluster stores SSH arguments unencrypted",

@@ -20,7 +20,7 @@ _SETTING = re.compile(rb"""(?m)^[\s{"']*(docker|consul|swarm|machine)_\w+["']?:"
 def notes(cluster: Cluster, present: Cluster | None, project: ProjectFile | None) -> list[str]:
     """Return the notes of a plan. ``project`` is the file as the user wrote it."""
     sources = list(merged.read_all(cluster.store, cluster.declaration).values())
-    lines = [line for inventory in sources for line in _other_groups(inventory)]
+    lines = [line for inventory in sources for line in _other_groups(inventory, present)]
     lines += _unused_variables(cluster.project, sources)
     if cluster.declaration.inventory_machines and sources:
         lines += _rehearsal(cluster, sources[0], project or ProjectFile())
@@ -35,7 +35,7 @@ def notes(cluster: Cluster, present: Cluster | None, project: ProjectFile | None
     return lines
 
 
-def _other_groups(inventory: Inventory) -> Iterator[str]:
+def _other_groups(inventory: Inventory, present: Cluster | None) -> Iterator[str]:
     """Say how groups that look like roles can select them."""
     groups = [str(group) for group, hosts in inventory.groups_map().items() if hosts]
     placed = {host for group in names.ROLE_GROUPS for host in inventory.groups_map().get(group, ())}
@@ -49,6 +49,11 @@ def _other_groups(inventory: Inventory) -> Iterator[str]:
         yield (
             f"only the groups {names.MANAGERS} and {names.WORKERS} select roles; to make yours "
             f"count, list {', and '.join(advice)}"
+        )
+    elif present is None and not placed and len(inventory.hosts) > 1:
+        yield (
+            "all hosts of the inventory become nodes; to choose them and their roles, list them in "
+            f"{names.MANAGERS} and {names.WORKERS}"
         )
 
 

@@ -100,3 +100,14 @@ def test_an_imported_cluster_gets_the_groups_of_its_project(project, capsys, is_
     output = capsys.readouterr()
     assert ("web" in json.loads(output.out)) == is_readable
     assert ("continuing without" in output.err) != is_readable
+
+
+def test_a_new_cluster_says_that_its_inventory_has_no_roles(project):
+    cluster = project.up(project.write("hosts.ini", "a consul_node_role=client\nb"))
+    assert "all hosts of the inventory become nodes" in notes(cluster, None, None)[0]
+    assert not notes(cluster, cluster, None)
+
+
+def test_the_path_of_a_key_can_start_at_playbook_dir(project):
+    hosts = project.write("hosts.ini", "a ansible_private_key_file={{playbook_dir}}/key")
+    assert project.propose(hosts).declaration.node("a").options["key"] == f"{project.folder}/key"
