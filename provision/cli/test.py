@@ -198,6 +198,7 @@ def command(
         assert project is not None
         selection = _throwaway_cluster(given, project, notes, keep_on_failure=keep_on_failure)
     else:
+        has_machines |= bool(given.file.machines) and on == given.default
         has_machines |= has_inventory_machines(replace(given, named=on))
         selection = _kept_cluster(replace(given, named=on), project)
     if has_machines:

@@ -18,7 +18,7 @@ _ROLES = ("docker", "consul", "swarm")
 
 
 def check(cluster: Cluster, *, install: bool) -> list[str]:
-    """Return a warning for each variable on which only a later command would fail.
+    """Return a warning for each variable on which a playbook may fail later.
 
     Raises:
         UsageError: the playbook of `up` would fail on a variable.
@@ -31,34 +31,38 @@ def check(cluster: Cluster, *, install: bool) -> list[str]:
     skipped |= set() if cluster.has_consul else {"consul"}
     nodes = cluster.declaration.names if has_inventory else cluster.declaration.names[:1]
     values = {node: node_variables.declared_variables(cluster, node) for node in nodes}
-    fatal: list[str] = []
-    later: list[str] = []
-    for role in _ROLES:
-        if role not in skipped:
-            runs_now = install and role != "swarm"
-            (fatal if runs_now else later).extend(dict.fromkeys(_problems(cluster, role, values)))
+    fatal: dict[str, None] = {}
+    later: dict[str, None] = {}
+    for role in (role for role in _ROLES if role not in skipped):
+        runs_now = install and role != "swarm"
+        for node, name, expected in _problems(role, values):
+            line = f"{_place(cluster, node, name)}: the role {role} needs {name} as {expected}"
+            # A template may give another value when the facts are known.
+            is_certain = not _is_template(node_variables.written_variables(cluster, node)[name])
+            (fatal if runs_now and is_certain else later)[line] = None
     if fatal:
         raise UsageError(
             "nothing was changed, because the roles do not accept these variables:"
             + "".join(f"\n  {line}" for line in (*fatal, *later)),
             hint="correct them, or rename those that belong to another role",
         )
-    return [f"`bootstrap` would fail: {line}" for line in later]
+    return list(later)
 
 
-def _problems(
-    cluster: Cluster, role: str, values: Mapping[str, Mapping[str, Any]]
-) -> Iterator[str]:
+def _problems(role: str, values: Mapping[str, Mapping[str, Any]]) -> Iterator[tuple[str, str, str]]:
+    """Yield the node, the name and the expected kind of each wrong value."""
     specs = role_variables(role)
     for node, variables in values.items():
         for name in sorted(variables.keys() & specs.keys()):
-            if re.search(r"\{[{%]", str(variables[name])):  # It needs facts.
+            if _is_template(variables[name]):  # It needs facts.
                 continue
-            errors = find_errors({name: specs[name]}, {name: variables[name]})
-            if not is_tolerated(errors):
-                # The errors quote the value, which may come from a vault.
-                expected = _expected(specs[name])
-                yield f"{_place(cluster, node, name)}: the role {role} needs {name} as {expected}"
+            # The errors are not shown, because they quote the value, which may come from a vault.
+            if not is_tolerated(find_errors({name: specs[name]}, {name: variables[name]})):
+                yield node, name, _expected(specs[name])
+
+
+def _is_template(value: Any) -> bool:
+    return "{{" in str(value) or "{%" in str(value)
 
 
 def _expected(spec: Mapping[str, Any]) -> str:

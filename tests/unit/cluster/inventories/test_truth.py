@@ -111,3 +111,9 @@ def test_a_new_cluster_says_that_its_inventory_has_no_roles(project):
 def test_the_path_of_a_key_can_start_at_playbook_dir(project):
     hosts = project.write("hosts.ini", "a ansible_private_key_file={{playbook_dir}}/key")
     assert project.propose(hosts).declaration.node("a").options["key"] == f"{project.folder}/key"
+
+
+def test_a_template_that_facts_may_correct_is_not_refused(project):
+    project.write("group_vars/all.yml", "docker_log_max_file: '{{ ansible_x | default([]) }}'")
+    cluster = project.propose(project.write("hosts.ini", "a"))
+    assert "needs docker_log_max_file" in role_arguments.check(cluster, install=True)[0]
