@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -73,14 +74,30 @@ def _with_projects_inventories(cluster: Cluster) -> Declaration:
 
 def has_inventory_machines(options: Settings) -> bool:
     """Return whether the selected cluster exists, and has the machines of an inventory."""
+    return any(node.get("is_inventory_machine") for node in _stored_nodes(options))
+
+
+def warn_of_bypassed_cluster(options: Settings, sources: Sequence[str]) -> None:
+    """Warn if ansible.cfg selects the cluster's servers without the cluster's own variables."""
+    adopted = {Path(node["inventory"]) for node in _stored_nodes(options) if node.get("inventory")}
+    configured = [Path(source).absolute() for source in sources]
+    if any(adopted & {path, path.parent} for path in configured):
+        click.echo(
+            "[WARNING]: the inventory in ansible.cfg lacks the certificates and secrets of cluster "
+            f"'{options.cluster}', so the shipped roles would undo its settings; add "
+            f"`--cluster {options.cluster}` if you use them",
+            err=True,
+        )
+
+
+def _stored_nodes(options: Settings) -> list[dict[str, Any]]:
     from provision.machines.store import ClusterStore
 
     try:
         state = ClusterStore(options.workspace, options.cluster).read()
     except ProvisionError:  # A playbook with an inventory of its own needs no cluster.
-        return False
-    nodes = state.declaration.get("nodes", ()) if state else ()
-    return any(node.get("is_inventory_machine") for node in nodes)
+        return []
+    return list(state.declaration.get("nodes", ())) if state else []
 
 
 def refuse_real_hosts(options: Settings, inventory: Inventory) -> None:

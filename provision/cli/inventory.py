@@ -13,7 +13,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.ansible_cfg import ansible_settings
-from provision.cli.cluster_inventory import add_users_inventories, has_inventory_machines
+from provision.cli.cluster_inventory import (
+    add_users_inventories,
+    has_inventory_machines,
+    warn_of_bypassed_cluster,
+)
 from provision.cli.context import Settings, common_options, settings
 from provision.cli.operation import open_cluster
 from provision.cli.variables import extra_vars_option, parse_extra_vars
@@ -57,6 +61,7 @@ def default_sources(options: Settings) -> list[str]:
     if not options.named:
         configured_sources = ansible_settings().get("inventory")
         if configured_sources and not has_inventory_machines(options):
+            warn_of_bypassed_cluster(options, configured_sources)
             return list(configured_sources)
         if options.cluster not in ClusterStore.names(options.workspace):
             from provision.cluster.cluster import no_such_cluster

@@ -32,10 +32,11 @@ def require_free(store: ClusterStore, machines: Sequence[DeclaredNode]) -> None:
             for machine in other.declaration.servers:
                 theirs = other.endpoints.get(machine.name) or _declared_endpoint(machine)
                 if theirs and route(theirs) in routes:
+                    rehearsal = "add --create to rehearse; otherwise " if machine.inventory else ""
                     raise UsageError(
                         f"{machine.name} belongs to cluster '{name}'",
-                        hint=f"leave this server out, or release it first with `provision "
-                        f"--cluster {name} node remove {machine.name}`",
+                        hint=f"{rehearsal}leave this server out, or release it first with "
+                        f"`provision --cluster {name} node remove {machine.name}`",
                     )
 
 

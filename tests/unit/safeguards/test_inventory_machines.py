@@ -24,7 +24,8 @@ def staging(unformed):
 
 def test_a_renamed_host_keeps_its_machine_until_the_hint_is_followed(staging):
     Path("hosts.ini").write_text(HOSTS.replace("lab-db", "lab-new"))
-    assert "node remove lab-db" in staging.run("plan --exit-on-change", 3)
+    changes = staging.run("plan --json --exit-on-change", 3)
+    assert "provision --cluster lab node remove lab-db" in changes
     assert "node remove lab-db" in staging.run("up --yes --delete-volumes")
     staging.run("bootstrap")
     assert staging.place("shop_db") == staging.machines["lab-db"].index

@@ -110,7 +110,9 @@ def _with_contents(change: Change, survey: Survey) -> Change:
 def _undeclared(cluster: Cluster, request: ClusterRequest) -> Iterator[Change]:
     """Yield the nodes that are missing from ``provision.yaml`` or from their inventory."""
     declared_names = {node.name for node in request.named}
+    program = "provision"
     if request.machines:
+        program += f" --cluster {cluster.name}"  # The real hosts have the same names.
         members = [node.name for node in cluster.declaration.inventory_machines]
         place = "the inventory or --limit" if cluster.declaration.limit else "the inventory"
     elif cluster.project.servers and declared_names:
@@ -122,7 +124,7 @@ def _undeclared(cluster: Cluster, request: ClusterRequest) -> Iterator[Change]:
             yield Change(
                 "undeclared",
                 name,
-                f"is no longer in {place}, but stays a member; run `provision node remove {name}` "
+                f"is no longer in {place}, but stays a member; run `{program} node remove {name}` "
                 "to remove it",
             )
 

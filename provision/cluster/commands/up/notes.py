@@ -44,7 +44,7 @@ def _other_groups(inventory: Inventory, present: Cluster | None) -> Iterator[str
     for role, pattern in ((names.MANAGERS, _MANAGER_GROUP), (names.WORKERS, _WORKER_GROUP)):
         similar = [group for group in unplaced if pattern.search(group)]
         if similar and role not in groups:
-            advice.append(f"{' and '.join(similar)} under [{role}:children]")
+            advice.append(f"{' and '.join(similar)} among the children of {role}")
     if advice:
         yield (
             f"only the groups {names.MANAGERS} and {names.WORKERS} select roles; to make yours "

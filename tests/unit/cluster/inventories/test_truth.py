@@ -73,7 +73,7 @@ def test_one_note_says_how_other_groups_select_roles(project):
     cluster = project.propose(project.write("hosts.ini", text))
     assert cluster.declaration.node("a").is_manager
     (note,) = notes(cluster, None, None)
-    assert "managers under [swarm_managers:children], and workers under [swarm_workers:" in note
+    assert "managers among the children of swarm_managers, and workers among the" in note
     text += "[swarm_managers:children]\nmanagers\n[swarm_workers:children]\nworkers"
     cluster = project.propose(project.write("hosts.ini", text))
     assert cluster.declaration.node("b").is_manager
@@ -117,3 +117,12 @@ def test_a_template_that_facts_may_correct_is_not_refused(project):
     project.write("group_vars/all.yml", "docker_log_max_file: '{{ ansible_x | default([]) }}'")
     cluster = project.propose(project.write("hosts.ini", "a"))
     assert "needs docker_log_max_file" in role_arguments.check(cluster, install=True)[0]
+
+
+def test_ansible_cfg_gets_a_warning_if_it_bypasses_the_cluster(project, capsys, monkeypatch):
+    project.up(project.write("hosts.ini", "a"))
+    project.write("provision.yaml", "name: lab")
+    project.write("ansible.cfg", "[defaults]\ninventory = hosts.ini")
+    monkeypatch.delenv("PROVISION_CLUSTER")
+    assert run(["inventory"]) == 0
+    assert "add `--cluster lab`" in capsys.readouterr().err
