@@ -66,6 +66,8 @@ class Linear(Strategy):
                 self.fail_with(host, steps[host], error)
             return
         throttle = self.throttle(step, first_host)
+        if step.task.action == "meta":  # Each host gets a heading, in the order of the hosts.
+            throttle = 1
         running_hosts = hosts[:1] if once else hosts
         self.publish_start(step, first_host, running_hosts)
         outcomes = self._outcomes(steps, running_hosts, throttle)
