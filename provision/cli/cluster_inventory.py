@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
     from provision.cluster.model.declaration import Declaration
     from provision.inventory import Inventory
+    from provision.playbook.model import Play, Playbook
 
 
 def add_users_inventories(inventory: Inventory) -> None:
@@ -77,17 +78,68 @@ def has_inventory_machines(options: Settings) -> bool:
     return any(node.get("is_inventory_machine") for node in _stored_nodes(options))
 
 
-def warn_of_bypassed_cluster(options: Settings, sources: Sequence[str]) -> None:
-    """Warn if ansible.cfg selects the cluster's servers without the cluster's own variables."""
-    adopted = {Path(node["inventory"]) for node in _stored_nodes(options) if node.get("inventory")}
-    configured = [Path(source).absolute() for source in sources]
-    if any(adopted & {path, path.parent} for path in configured):
-        click.echo(
-            "[WARNING]: the inventory in ansible.cfg lacks the certificates and secrets of cluster "
-            f"'{options.cluster}', so the shipped roles would undo its settings; add "
-            f"`--cluster {options.cluster}` if you use them",
-            err=True,
-        )
+def is_drift_job(options: Settings, sources: Sequence[str]) -> bool:
+    """Return whether these are the hosts of a cluster for which the job has only an export."""
+    if not os.environ.get("PROVISION_ACCESS"):
+        return False
+    cluster = _following_cluster(options, sources)
+    return cluster is not None and cluster.store.imported.exists()
+
+
+def add_clusters_settings(
+    options: Settings, inventory: Inventory, playbooks: Sequence[Playbook]
+) -> None:
+    """Complete the inventory of a cluster's servers, if playbooks run the shipped roles on them.
+
+    Without the cluster's certificates and settings, these roles would undo what `up` has done.
+    Other playbooks get the inventory as it is, because their roles may use the same names.
+    """
+    if not any(_uses_shipped_role(play) for playbook in playbooks for play in playbook.plays):
+        return
+    if cluster := _following_cluster(options, inventory.sources):
+        from provision.cluster.inventories import overlay
+
+        given = passwords.current()
+        given.vault = given.vault or inventory.vault
+        if cluster.store.imported.exists():
+            cluster.declaration = _with_projects_inventories(cluster)
+        if missing := sorted(cluster.endpoints.keys() - inventory.hosts.keys()):
+            options.warn(
+                f"the inventory lacks {', '.join(missing)}; add `--cluster {cluster.name}` and "
+                "omit -i, so that the shipped roles know all nodes"
+            )
+        overlay.add_settings(inventory, cluster.inventory())
+
+
+def _uses_shipped_role(play: Play) -> bool:
+    from provision.playbook.model import walk
+    from provision.resources import shipped_collection
+
+    folder = shipped_collection().resolve()
+    paths = [play.file, *(role.path for role in play.roles)]
+    if any(path.resolve().is_relative_to(folder) for path in paths):
+        return True
+    tasks = (task for section in play.sections for task in walk(section))
+    includes = (str(task.args) for task in tasks if task.action == "include_role")
+    return any("provision.cluster." in arguments for arguments in includes)
+
+
+def _following_cluster(options: Settings, sources: Sequence[str]) -> Cluster | None:
+    """Return the selected cluster if its servers are the hosts of one of these inventories."""
+    from provision.cluster.cluster import Cluster
+    from provision.cluster.project.project_file import is_same_inventory
+
+    try:
+        cluster = Cluster.open(options.workspace, options.cluster)
+        followed = [node.inventory for node in cluster.declaration.nodes if node.inventory]
+        if cluster.store.imported.exists() and options.cluster == options.default:
+            followed = options.file.inventories
+    except ProvisionError:  # A playbook with an inventory of its own needs no cluster.
+        return None
+    if cluster.declaration.inventory_machines:  # A rehearsal's settings are not for real hosts.
+        return None
+    is_followed = any(is_same_inventory(path, source) for path in followed for source in sources)
+    return cluster if is_followed else None
 
 
 def _stored_nodes(options: Settings) -> list[dict[str, Any]]:

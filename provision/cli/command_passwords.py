@@ -17,6 +17,7 @@ from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cli.ansible_cfg import AnsibleSettings
+    from provision.inventory import Inventory
     from provision.inventory.vault import Vault
     from provision.runner.options import RunOptions
 
@@ -31,7 +32,14 @@ class CommandPasswords(Passwords):
 
     is_adopting: bool = False
     _results: dict[tuple[str, bool], Any] = field(default_factory=dict)
+    _inventories: dict[str, Inventory] = field(default_factory=dict)
     _lock: threading.RLock = field(default_factory=threading.RLock)
+
+    def loaded(self, inventory: str, load: Callable[[], Inventory]) -> Inventory:
+        """Give `up` the same servers and variables throughout, even if a script lists them."""
+        if not self.is_adopting or inventory not in self._inventories:
+            self._inventories[inventory] = load()
+        return self._inventories[inventory]
 
     def take(self, option: str, value: Any) -> None:
         """Read or ask for the password of an option, before the command shows its progress."""

@@ -16,7 +16,7 @@ from provision.cli.ansible_cfg import ansible_settings
 from provision.cli.cluster_inventory import (
     add_users_inventories,
     has_inventory_machines,
-    warn_of_bypassed_cluster,
+    is_drift_job,
 )
 from provision.cli.context import Settings, common_options, settings
 from provision.cli.operation import open_cluster
@@ -60,8 +60,7 @@ def default_sources(options: Settings) -> list[str]:
 
     if not options.named:
         configured_sources = ansible_settings().get("inventory")
-        if configured_sources and not has_inventory_machines(options):
-            warn_of_bypassed_cluster(options, configured_sources)
+        if configured_sources and not _has_priority(options, configured_sources):
             return list(configured_sources)
         if options.cluster not in ClusterStore.names(options.workspace):
             from provision.cluster.cluster import no_such_cluster
@@ -75,6 +74,11 @@ def default_sources(options: Settings) -> list[str]:
     if platforms and not store.state_file.exists():
         return platforms
     return [str(open_cluster(click.get_current_context()).store.inventory), *platforms]
+
+
+def _has_priority(options: Settings, configured: Sequence[str]) -> bool:
+    """Return whether the cluster's inventory replaces the one in ansible.cfg."""
+    return has_inventory_machines(options) or is_drift_job(options, configured)
 
 
 def configured_inventory(sources: Sequence[str], vault: Vault | None = None) -> Inventory:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings
-from provision.cli.cluster_inventory import refuse_real_hosts
+from provision.cli.cluster_inventory import add_clusters_settings, refuse_real_hosts
 from provision.cli.connection_options import (
     connection_options,
     passwords,
@@ -226,6 +226,7 @@ def command(
             loaded_playbooks = reader.playbooks()
             sessions = stack.enter_context(remote_sessions(dask_cluster))
         reader.use_vars_plugins(inventory)
+        add_clusters_settings(common, inventory, loaded_playbooks)
         from provision import report
         from provision.playbook.errors import IgnoredKeyword
         from provision.runner.events import Warned

@@ -47,6 +47,7 @@ def command(ctx: click.Context, /, **options: Any) -> None:
 def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
     """Create or update the selected cluster, given the values of the command's options."""
     from provision.cli.console import open_output
+    from provision.cli.machine_source import confirm_other_clusters_servers
     from provision.cluster.executor import caller
     from provision.cluster.steps.consent import Consent
     from provision.cluster.up import up
@@ -57,6 +58,9 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
     check, client = settings(ctx).check, caller.current()
     if check:  # The dry run shows what `plan` shows, in place of numbered steps.
         client = replace(client, consent=Consent())
+
+    if not (yes or check):
+        confirm_other_clusters_servers(settings(ctx), options)
 
     with open_output(ctx) as output, caller.calling(client):
         request, arguments = up_arguments(ctx, options)
@@ -89,6 +93,7 @@ def _show(result: Up, *, installed: bool) -> None:
         ("NODE", "ADDRESS", "ROLES", ""),
         [(node.name, node.address, node.roles, change(node.name)) for node in cluster.nodes],
     )
+    commands: list[tuple[str, str]] = []
     has_consul = cluster.has_consul
     has_new_nodes = any(state in ("created", "adopted") for state in result.machines.values())
     if not installed and not has_new_nodes and versions.is_recorded(cluster.store):
@@ -106,4 +111,8 @@ def _show(result: Up, *, installed: bool) -> None:
         next_step = forming_step(["consul"])
     else:
         next_step = ("provision verify", "check that the cluster works")
-    steps([next_step, (f"provision ssh {cluster.nodes[0].name}", "open a shell on a node")])
+        if any(node.inventory for node in cluster.declaration.nodes):
+            purpose = "apply the inventory's labels, and its settings of the swarm and Consul"
+            commands.append(("provision bootstrap", purpose))
+    commands += [next_step, (f"provision ssh {cluster.nodes[0].name}", "open a shell on a node")]
+    steps(commands)

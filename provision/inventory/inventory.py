@@ -71,6 +71,11 @@ class Inventory:
         return [*self._data.warnings, *file_warnings]
 
     @property
+    def playbook_folders(self) -> list[Path]:
+        """Return the folder of the last ``load_adjacent``, if there was one."""
+        return [folder.folder for folder in self._playbook_folders]
+
+    @property
     def merges(self) -> bool:
         """Return whether dictionaries that are set in several places are merged."""
         return self._data.merges

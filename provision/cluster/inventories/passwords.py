@@ -8,7 +8,7 @@ One command opens a cluster in many places and threads, so they belong to the pr
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from provision.cluster.inventories.names import BECOME_PASSWORDS
 
 if TYPE_CHECKING:
+    from provision.inventory import Inventory
     from provision.inventory.vault import Vault
     from provision.runner.options import RunOptions
 
@@ -57,6 +58,10 @@ class Passwords:
     def inventory_settings(self, inventory: str) -> dict[str, Any]:
         """Return more keyword arguments of ``load_inventory``."""
         return {}
+
+    def loaded(self, inventory: str, load: Callable[[], Inventory]) -> Inventory:
+        """Return the result of ``load``, which a command may keep."""
+        return load()
 
 
 _current = [Passwords()]

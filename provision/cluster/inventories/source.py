@@ -30,8 +30,12 @@ class LostInventory(UsageError):
 def read(path: str) -> Inventory:
     """Read an inventory with the command's vault passwords. Raises InventoryError."""
     given = passwords.current()
-    with without_excerpts():
+
+    def load() -> Inventory:
         return load_inventory([path], vault=given.for_vault(path), **given.inventory_settings(path))
+
+    with without_excerpts():
+        return given.loaded(path, load)
 
 
 def of_cluster(store: ClusterStore, path: str) -> Inventory:

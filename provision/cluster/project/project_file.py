@@ -64,9 +64,7 @@ class ProjectFile:
 
     def names_inventory(self, path: str) -> bool:
         """Return whether the file names an inventory, the folder with it, or a file in it."""
-        named = [Path(text).resolve() for text in self.inventories]
-        given = Path(path).resolve()
-        return any(given in (other, other.parent) or given.parent == other for other in named)
+        return any(is_same_inventory(path, named) for named in self.inventories)
 
     def store_variables(self, store: ClusterStore) -> None:
         """Add the variables to the cluster's inventory, so that later playbooks use them, too."""
@@ -74,6 +72,12 @@ class ProjectFile:
         if self.variables or (self.exists and path.exists()):
             kept = {name: value for name, value in self.variables.items() if name not in PASSWORDS}
             store.write_file(path, dump_data(kept))
+
+
+def is_same_inventory(first: str, second: str) -> bool:
+    """Return whether two paths are equal, or are a folder and an entry of it."""
+    one, other = Path(first).resolve(), Path(second).resolve()
+    return one in (other, other.parent) or one.parent == other
 
 
 def read_project_file(folder: Path) -> ProjectFile:

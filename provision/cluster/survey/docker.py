@@ -33,6 +33,7 @@ def request(cluster: Cluster, node: str) -> dict[str, Any]:
     variables = {
         **load_yaml(role / "defaults" / "main.yml"),
         "docker_tls": True,  # `up` sets it when it issues the certificates.
+        "cluster_no_proxy": "localhost,127.0.0.1",  # A new cluster has no inventory yet.
         **load_yaml(role / "vars" / "main.yml"),
         **declared_variables(cluster, node),
         "role_path": str(role),

@@ -22,7 +22,7 @@ from provision.cluster.model.upgrade_path import (
     require_valid,
     upgrade_command,
 )
-from provision.cluster.node_variables import declared_variables
+from provision.cluster.node_variables import declared_variables, place_of
 from provision.cluster.survey.software import Software, is_consul_unused, survey
 from provision.errors import DataError, Location, UsageError
 from provision.located import dump_data, plain_yaml
@@ -71,7 +71,7 @@ def prepare(
     requested = _text(declared, "consul_version")
     if not requested or not cluster.has_consul:
         return record
-    require_valid(requested)
+    _require_valid(cluster, requested)
     consul = record.get(CONSUL)
     if not consul or numbers(requested) == numbers(consul["version"]):
         return record
@@ -286,6 +286,16 @@ def _keep_file(store: ClusterStore, version: str, file: Path) -> None:
         other_version = other.name.removeprefix("consul_").removesuffix(".zip")
         if other != copy and (other_version == version or other_version != in_use):
             other.unlink()
+
+
+def _require_valid(cluster: Cluster, version: str) -> None:
+    try:
+        require_valid(version)
+    except UsageError as error:
+        place = place_of(cluster, cluster.declaration.names[0], "consul_version")
+        if place and "consul_version" not in cluster.variables:
+            error.at = Location(str(place))  # An excerpt could show a password.
+        raise
 
 
 def _differences(

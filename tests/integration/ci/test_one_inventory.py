@@ -26,6 +26,7 @@ SCRIPT = Path(__file__).parents[3] / "ci" / "provision.sh"
 HOSTS, ALL, DB = (f"production/{name}" for name in ("hosts", "group_vars/all", "group_vars/db"))
 PLAYBOOK = """
 - hosts: db
+  roles: [provision.cluster.docker]
   tasks:
     - copy: {content: "{{ greeting }}", dest: /etc/greeting}
     - {ping: , delegate_to: "{{ real_address }}", ignore_unreachable: true, when: cluster_is_created | default(false)}
@@ -116,6 +117,7 @@ def repository(tmp_path_factory):
         )
         repository.write(DB, "greeting: hello\nswarm_node_labels: {tier: db, disk: 1, zone: a}\n")
         repository.write("provision.yaml", f"name: {repository.name}\nservers: [production]\n")
+        repository.write("ansible.cfg", "[defaults]\ninventory = production\n")
         repository.write("site.yml", PLAYBOOK)
         repository.write("tests/test_greeting.py", TEST)
         yield repository
@@ -144,6 +146,10 @@ def test_the_servers_do_not_drift(repository):
     assert "not compared" in repository.drift(0)
 
 
+def test_the_role_keeps_the_tls_port_from_a_workspace_without_the_cluster(repository):
+    assert "would lose its TLS port" in repository.run("provision play site.yml", 2, "stranger")
+
+
 @pytest.mark.parametrize(
     ("path", "old", "new", "reason"),
     [
@@ -151,6 +157,7 @@ def test_the_servers_do_not_drift(repository):
         (ALL, "swarm_task_history: 2", "", "Reset the swarm's settings"),
         (ALL, "machine_cpus: 1", "swarm_drain_managers: true", "swarm_drain_managers"),
         (DB, "tier: db, ", "", "label tier"),
+        (DB, "tier: db, ", "tier: db, rack: 7, ", "set label rack\n"),
         (DB, "hello", "bye", "+bye"),
         (HOSTS, "swarm_workers:", "swarm_managers:", "promote"),
         (HOSTS, "[swarm_workers:children]\ndb", "", "undeclared"),

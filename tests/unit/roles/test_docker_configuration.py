@@ -379,3 +379,10 @@ def test_undoing_a_merge_gives_the_users_settings(
 ) -> None:
     merged, edits = _MERGE["merge"](own, LOGS | options, options, {})
     assert _MERGE["differences"](_MERGE["undo"](merged, edits), own) == []
+
+
+def test_an_inventory_without_the_cluster_does_not_close_its_port(node):
+    node.configure()
+    assert node.run("check", tls=False)["conflicts"] == []
+    node.write({"/var/lib/provision/owner.json": {"cluster": "shop"}})
+    assert "would lose its TLS port" in node.run("check", tls=False)["conflicts"][0]

@@ -185,6 +185,7 @@ def test_only_a_copy_loses_the_settings_that_lead_to_the_original(unformed):
         ansible_host: the-original
         swarm_advertise_address: the-original
         consul_extra_config: {retry_join: [the-original], log_level: !unsafe debug}
+        own_hcl: 'retry_join = ["the-original"]'
     """
     lab.form(nodes=1)
     lab.store.write_file(lab.store.directory / file, settings)

@@ -3,11 +3,12 @@
 The tasks of the role and `provision plan` run this program on the node; start.py loads it. It needs
 Python 3.7 and only the standard library. A request has these keys:
 
-    wanted    the role's settings for daemon.json, including ``options``
-    options   docker_daemon_options
-    files     the text of each other file by path; null if the text is not known yet
-    tls_port  0 without TLS
-    swarm     whether the node is meant for a swarm
+    wanted       the role's settings for daemon.json, including ``options``
+    options      docker_daemon_options
+    files        the text of each other file by path; null if the text is not known yet
+    tls_port     0 without TLS
+    swarm        whether the node is meant for a swarm
+    has_cluster  whether the inventory has the variables of a cluster of provision
 """
 
 import base64

@@ -28,6 +28,8 @@ def find(node, merged, request):
     found = [*_flags(node, merged), *_swarm(node, merged, request), *storage(node, merged)]
     if request["tls_port"]:
         found += [*_certificates(node, request), *_addresses(node, merged, request["tls_port"])]
+    elif not request.get("has_cluster", True):
+        found += _port_of_cluster(node)
     found += _metrics(node, merged, request)
     found += [
         f"{path} was not written by provision, which needs this name. Rename the file."
@@ -70,6 +72,17 @@ def _certificates(node, request):
         yield (
             f"Docker has its own TLS settings in {', '.join(dict.fromkeys(places))}, and "
             f"provision's certificates would lock out its clients. Remove them, {_KEEP_TLS}."
+        )
+
+
+def _port_of_cluster(node):
+    """Keep an inventory that does not know the node's cluster from closing the TLS port."""
+    has_port = any("docker.socket.d" in path for path in node.files)
+    if has_port and node_files.read("/var/lib/provision/owner.json"):
+        yield (
+            "It belongs to a cluster whose certificates this inventory lacks, and would lose its "
+            "TLS port. Run `provision play --cluster NAME` without -i, or give ansible-playbook "
+            "the cluster's inventory as a second -i."
         )
 
 

@@ -110,6 +110,7 @@ docker_request:
   wanted: "{{ lookup('ansible.builtin.template', docker_templates ~ '/daemon.json.j2') }}"
   options: "{{ docker_daemon_options }}"
   tls_port: "{{ docker_tls_port if docker_tls | bool else 0 }}"
+  has_cluster: "{{ cluster_no_proxy is defined }}"
   swarm: "{{ group_names | intersect(['swarm_managers', 'swarm_workers']) | length > 0 and not docker_cluster_store }}"
   files: >-
     {{ {} | combine(docker_port_files if docker_tls | bool else {})

@@ -7,8 +7,17 @@
   register: swarm_record_read
   failed_when: false
 
-- name: Find the labels that the inventory no longer has
+- name: Find the labels that are new, and those that the inventory no longer has
+  vars:
+    swarm_earlier_labels: >-
+      {{ swarm_members.nodes | selectattr('ID', 'equalto', swarm_status.node) | map(attribute='Spec.Labels', default={})
+         | first | default({}, true) }}
+    swarm_wanted_labels: "{{ swarm_node_labels | default({}, true) }}"
   ansible.builtin.set_fact:
+    swarm_new_labels: >-
+      {{ dict(swarm_wanted_labels | zip(swarm_wanted_labels.values() | map('string'))) | dict2items
+         | reject('in', swarm_earlier_labels | dict2items) | map(attribute='key') | map('string') | list
+         if swarm_node_update is changed else [] }}
     swarm_lost_labels: >-
       {{ swarm_record.swarm_node_labels | default({}) | dict2items | select('in', swarm_present_labels)
          | map(attribute='key') | reject('in', swarm_inventory_labels)

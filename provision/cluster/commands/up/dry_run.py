@@ -106,6 +106,8 @@ def playbook_changes(
         if titles:
             yield Change(verb, node, ", ".join(titles))
         facts = results.facts.get(node, {})
+        if labels := facts.get("swarm_new_labels"):
+            yield Change(verb, node, f"set label {', '.join(labels)}")
         for label in facts.get("swarm_lost_labels", ()):
             is_held = label in facts.get("swarm_held_labels", ())
             reason = "; it stays while a service with mounts needs it" if is_held else ""

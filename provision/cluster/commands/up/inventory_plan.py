@@ -17,7 +17,7 @@ from provision.cluster.model.declaration import Declaration, DeclaredNode, no_se
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.node_variables import require_readable, setting, written_variables
 from provision.cluster.survey.model import Survey
-from provision.errors import UsageError
+from provision.errors import Location, UsageError
 from provision.inventory import Inventory
 from provision.machines.state import ClusterState
 from provision.machines.store import ClusterStore
@@ -159,9 +159,11 @@ def _with_switches(request: ClusterRequest, hosts: Mapping[str, Inventory]) -> C
     for name, inventory in hosts.items():
         if (value := _value(inventory, name, names.AVAILABILITY)) is not None:
             if value not in ("active", "pause", "drain"):
+                place = source.place_of(inventory, inventory.hosts[name], names.AVAILABILITY)
                 raise UsageError(
                     f"{names.AVAILABILITY} cannot be {value!r}",
                     host=name,
+                    at=Location(str(place)),
                     hint="use active, pause or drain",
                 )
             availability[name] = str(value)

@@ -7,7 +7,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from provision import grouping
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.up.misspellings import misspellings
 from provision.cluster.inventories import merged, names, rehearsal
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.inventory import Inventory
@@ -21,6 +23,7 @@ def notes(cluster: Cluster, present: Cluster | None, project: ProjectFile | None
     """Return the notes of a plan. ``project`` is the file as the user wrote it."""
     sources = list(merged.read_all(cluster.store, cluster.declaration).values())
     lines = [line for inventory in sources for line in _other_groups(inventory, present)]
+    lines += [line for inventory in sources for line in misspellings(inventory)]
     lines += _unused_variables(cluster.project, sources)
     if cluster.declaration.inventory_machines and sources:
         lines += _rehearsal(cluster, sources[0], project or ProjectFile())
@@ -101,8 +104,10 @@ def _rehearsal(cluster: Cluster, inventory: Inventory, project: ProjectFile) -> 
 
 def _lost_settings(present: Cluster, cluster: Cluster) -> Iterator[str]:
     earlier = {node.name: node.inventory_variables for node in present.declaration.nodes}
-    lost: set[str] = set()
+    nodes_by_settings: dict[str, list[str]] = {}
     for node in cluster.declaration.nodes:
-        lost |= set(earlier.get(node.name, ())) - set(node.inventory_variables)
-    if settings := sorted(filter(names.is_setting, lost)):
-        yield f"the inventory no longer sets {', '.join(settings)}"
+        lost = set(earlier.get(node.name, ())) - set(node.inventory_variables)
+        if settings := ", ".join(sorted(filter(names.is_setting, lost))):
+            nodes_by_settings.setdefault(settings, []).append(node.name)
+    for settings, nodes in nodes_by_settings.items():
+        yield f"the inventory no longer sets {settings} for {grouping.names(nodes)}"

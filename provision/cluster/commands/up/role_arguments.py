@@ -28,7 +28,8 @@ def check(cluster: Cluster, *, install: bool) -> list[str]:
         return []
     # A project's copy of a role has its own specification, which the playbook checks.
     skipped = set(copies_for(cluster.store, cluster.project.folder)) if install else set()
-    skipped |= set() if cluster.has_consul else {"consul"}
+    if not cluster.has_consul:
+        skipped.add("consul")
     nodes = cluster.declaration.names if has_inventory else cluster.declaration.names[:1]
     values = {node: node_variables.declared_variables(cluster, node) for node in nodes}
     fatal: dict[str, None] = {}
@@ -39,7 +40,10 @@ def check(cluster: Cluster, *, install: bool) -> list[str]:
             line = f"{_place(cluster, node, name)}: the role {role} needs {name} as {expected}"
             # A template may give another value when the facts are known.
             is_certain = not _is_template(node_variables.written_variables(cluster, node)[name])
-            (fatal if runs_now and is_certain else later)[line] = None
+            if runs_now and is_certain:
+                fatal[line] = None
+            else:
+                later[line] = None
     if fatal:
         raise UsageError(
             "nothing was changed, because the roles do not accept these variables:"

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import io
 import json
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -119,10 +121,59 @@ def test_a_template_that_facts_may_correct_is_not_refused(project):
     assert "needs docker_log_max_file" in role_arguments.check(cluster, install=True)[0]
 
 
-def test_ansible_cfg_gets_a_warning_if_it_bypasses_the_cluster(project, capsys, monkeypatch):
-    project.up(project.write("hosts.ini", "a"))
+@pytest.mark.parametrize(
+    ("roles", "has_secrets"), [("[]", False), ("[{role: provision.cluster.probe, when: no}]", True)]
+)
+def test_only_the_shipped_roles_bring_the_clusters_settings_to_its_inventory(
+    project, monkeypatch, roles, has_secrets
+):
+    project.up(project.write("hosts.ini", "other\n[swarm_managers]\na ansible_host=127.0.0.9"))
     project.write("provision.yaml", "name: lab")
     project.write("ansible.cfg", "[defaults]\ninventory = hosts.ini")
+    project.write("plays/group_vars/all.yml", "docker_log_max_size: 7m")
+    playbook = f"""
+    - hosts: localhost
+      gather_facts: false
+      roles: {roles}
+      tasks:
+        - assert:
+            that:
+              - (hostvars.a.consul_acl_seed is defined) == {has_secrets}
+              - ('consul_servers' in hostvars.a.group_names) == {has_secrets}
+              - hostvars.a.ansible_host == '127.0.0.9'
+              - hostvars.a.docker_log_max_size == '7m'
+              - hostvars.other.consul_acl_seed is undefined
+    """
     monkeypatch.delenv("PROVISION_CLUSTER")
-    assert run(["inventory"]) == 0
-    assert "add `--cluster lab`" in capsys.readouterr().err
+    assert run(["play", project.write("plays/site.yml", playbook)]) == 0
+
+
+def test_a_forgotten_create_gets_a_question_on_a_terminal(project, monkeypatch, capsys):
+    project.write("hosts.ini", "a ansible_host=127.0.0.1 ansible_port=1")
+    project.write("provision.yaml", "name: shop\nservers: [hosts.ini]")
+    answer = io.StringIO("n\n")
+    answer.isatty = lambda: True
+    monkeypatch.setattr("sys.stdin", answer)
+    assert run(["up", "hosts.ini"]) != 0
+    output = "".join(capsys.readouterr())
+    assert "Adopt its real servers into cluster 'lab'?" in output
+    assert "127.0.0.1" not in output
+
+
+def test_misspelled_names_get_a_note(project):
+    project.write("group_vars/all.yml", "machine_memroy: 4G\ndocker_users: [me]")
+    project.write("host_vars/alhpa.yml", "x: 1")
+    variable, file = notes(project.propose(project.write("hosts.ini", "alpha")), None, None)
+    assert "all.yml:1" in variable and variable.endswith("did you mean machine_memory?")
+    assert file.endswith("alhpa.yml applies to no host; did you mean alpha?")
+
+
+def test_a_plan_runs_an_inventory_script_once(project):
+    hosts = {
+        "all": {"hosts": ["127.0.0.1"], "vars": {"ansible_port": 1}},
+        "_meta": {"hostvars": {}},
+    }
+    script = project.write("hosts.sh", f"#!/bin/sh\necho >> $0.runs\necho '{json.dumps(hosts)}'")
+    Path(script).chmod(0o755)
+    assert run(["plan", script]) == 0
+    assert Path(f"{script}.runs").read_text() == "\n"

@@ -1,0 +1,38 @@
+"""Lay a cluster's settings over the user's inventory, which keeps its hosts and its logins."""
+
+from __future__ import annotations
+
+from provision.cluster.inventories import names
+from provision.inventory import Host, Inventory
+from provision.inventory.inventory import Layers
+
+_CONNECTION_PREFIXES = ("ansible_", "provision_ssh_")
+
+
+def add_settings(inventory: Inventory, of_cluster: Inventory) -> None:
+    """Give the hosts that are nodes the roles and variables that they have in their cluster."""
+    nodes = [name for name in of_cluster.hosts if name in inventory.hosts]
+    for group in names.ROLE_GROUPS:
+        members = of_cluster.groups_map().get(group, ())
+        inventory.add_group(group, [name for name in members if name in nodes])
+
+    def with_settings(host: Host, layers: Layers) -> Layers:
+        if host.name not in nodes:
+            return layers
+        node = of_cluster.hosts[host.name]
+        for folder in inventory.playbook_folders:  # Their variables keep their precedence.
+            of_cluster.load_adjacent(folder)
+        settings = {
+            name: value
+            for name, value in of_cluster.variables(node).items()
+            if not str(name).startswith(_CONNECTION_PREFIXES) and _is_of_cluster(str(name), layers)
+        }
+        return [*layers, ("the cluster", settings)]
+
+    inventory.change_layers(with_settings)
+
+
+def _is_of_cluster(name: str, layers: Layers) -> bool:
+    """Return whether the cluster decides a variable. The user's own may come from other sources."""
+    is_for_roles = names.is_setting(name) or name in names.GENERATED or name in names.DECLARED
+    return is_for_roles or not any(name in variables for _, variables in layers)
