@@ -216,7 +216,7 @@ def read_only_configuration(soak: SoakCluster, node: int) -> None:
         if soak.finish(soak.start("bootstrap"))[0] == 0:
             raise SoakFailure("bootstrap succeeded although it could not write the configuration")
     finally:
-        _run_on_node(soak, node, "umount /etc")
+        _run_on_node(soak, node, "umount --lazy /etc")
 
 
 def missing_name_server(soak: SoakCluster, node: int) -> None:
