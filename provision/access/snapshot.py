@@ -16,7 +16,18 @@ from provision.access.view import ClusterView, NoAnswer
 from provision.agent.cluster.survey import survey
 
 Result = TypeVar("Result")
-Part = Literal["dockerd", "consul_agent", "disks", "interfaces", "reboot", "units", "holds"]
+Part = Literal[
+    "dockerd",
+    "consul_agent",
+    "disks",
+    "interfaces",
+    "reboot",
+    "units",
+    "holds",
+    "unconfigured",
+    "container_network",
+    "features",
+]
 
 UNITS = {
     "docker": ["docker.service", "docker.socket", "containerd.service"],
@@ -61,6 +72,34 @@ class Program:
 
 
 @dataclass(frozen=True, slots=True)
+class ContainerNetwork:
+    """What a node with a running Docker lacks for its containers. Empty fields mean no fault.
+
+    Parameters:
+        lost_rules: describes the firewall rules of Docker that are missing.
+        absent_name_server: the address of dnsmasq that containers use, if the node lacks it.
+        lost_name_servers: those of the role, if daemon.json has none.
+        lost_upstream_file: the missing file with the name servers that dnsmasq asks.
+    """
+
+    lacks_forwarding: bool = False
+    lost_rules: str = ""
+    absent_name_server: str = ""
+    lost_name_servers: Sequence[str] = ()
+    lost_upstream_file: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class FeatureState:
+    """The missing files, and the stopped and disabled units, of what an option has installed."""
+
+    missing: Sequence[str]
+    stopped: Sequence[str]
+    disabled: Sequence[str]
+    is_starting: bool
+
+
+@dataclass(frozen=True, slots=True)
 class NodeState:
     """How a node is doing, with a field per ``Part``. Those that were not read are empty."""
 
@@ -71,6 +110,9 @@ class NodeState:
     reboot_reason: str
     units: Mapping[str, Mapping[str, str]]
     held_packages: Sequence[str]
+    unconfigured_packages: Sequence[str] = ()
+    container_network: ContainerNetwork = field(default_factory=ContainerNetwork)
+    features: Mapping[str, FeatureState] = field(default_factory=dict)
 
     @classmethod
     def parse(cls, answer: Mapping[str, Any]) -> NodeState:
@@ -82,6 +124,9 @@ class NodeState:
             str(answer.get("reboot", "")),
             dict(answer.get("units", {})),
             list(answer.get("holds", ())),
+            list(answer.get("unconfigured", ())),
+            ContainerNetwork(**answer.get("container_network", {})),
+            {name: FeatureState(**row) for name, row in answer.get("features", {}).items()},
         )
 
 

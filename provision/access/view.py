@@ -47,6 +47,7 @@ class ClusterView:
         unformed: the parts, ``consul`` and ``swarm``, that are known never to have been formed.
         all_pairs: whether checks between nodes test every pair, instead of a few peers per node.
         variables: returns a node's inventory variables by its name. This is slow.
+        registry: the address of the cluster's own registry, or "".
     """
 
     nodes: Sequence[Node]
@@ -57,6 +58,7 @@ class ClusterView:
     unformed: Sequence[str] = ()
     all_pairs: bool = False
     variables: Callable[[str], Mapping[str, Any]] = lambda node: {}
+    registry: str = ""
 
     @property
     def has_consul(self) -> bool:

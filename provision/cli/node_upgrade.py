@@ -56,8 +56,13 @@ def command(
             playbook, partial(_hosts, common, playbook), partial(_play, common, playbook)
         )
     with open_target(ctx) as target:
-        upgrade(target, nodes, own, consent(yes=yes, delete_volumes=delete_volumes))
-    click.echo(f"finished {playbook}" if playbook else "the nodes are up to date")
+        omissions = upgrade(target, nodes, own, consent(yes=yes, delete_volumes=delete_volumes))
+    if playbook:
+        click.echo(f"finished {playbook}")
+    elif omissions:
+        click.echo("finished, but the updates in the warnings above are still missing")
+    else:
+        click.echo("the nodes are up to date")
 
 
 def _hosts(common: Settings, file: Path, cluster: Cluster, names: Sequence[str]) -> list[str]:

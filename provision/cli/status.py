@@ -17,6 +17,7 @@ from provision.cli.output import heading, node_table, paragraph, steps, table
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
+    from provision.access.view import Finding
     from provision.cli.context import Settings
     from provision.cluster.commands.status import Status
     from provision.verify.checks.published import Service
@@ -92,8 +93,13 @@ def _show(status: Status, options: Settings) -> None:
     elif status.last_backup:
         line = "last restore drill: none has passed; `provision drill restore` runs one"
         paragraph(options.with_cluster(line))
-    for warning in (*status.warnings, *map(str, status.unfinished)):
+    unfinished = () if status.at_work else status.unfinished
+    for warning in (*status.warnings, *map(str, unfinished)):
         paragraph(click.style(clean(f"warning: {options.with_cluster(warning)}"), fg="yellow"))
+    if status.at_work:
+        paragraph(f"{status.at_work} is at work on the cluster")
+        steps([("provision status", "look again when it has finished")])
+        return
     if repair := status.repair:
         steps([repair])
         return
@@ -130,15 +136,18 @@ def _show_checks(status: Status, options: Settings) -> None:
     """
     from provision.cluster.commands.status import Explanations
 
+    def text_of(finding: Finding) -> str:
+        return finding.statement if status.at_work else str(finding)
+
     explanations = Explanations(status.nodes)
     fail_mark = click.style("FAIL", fg="red")
     lines: list[str] = []
     passed_lines: list[str] = []
     for check in status.checks:
-        findings = [str(finding) for finding in check.findings]
+        findings = list(map(text_of, check.findings))
         remaining = explanations.unexplained(check.name.partition(".")[0], check.findings)
         remaining += [f for f in check.findings if f.is_cause and f not in remaining]
-        unexplained = list(map(str, remaining))
+        unexplained = list(map(text_of, remaining))
         visible_findings = findings if options.verbosity else grouping.condensed(unexplained)
         lines += [f"{fail_mark}  {options.with_cluster(finding)}" for finding in visible_findings]
         if options.verbosity and not findings:
@@ -163,6 +172,7 @@ def _document(status: Status) -> dict[str, Any]:
         "healthy": status.healthy,
         "repair": status.repair[0] if status.repair else None,
         "findings": [remedies.document(status.cluster.name, *entry) for entry in status.findings],
+        "at_work": status.at_work or None,
         "warnings": list(status.warnings),
         "unfinished": [
             {"what": work.subject, "command": work.command} for work in status.unfinished

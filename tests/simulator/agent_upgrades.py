@@ -17,4 +17,11 @@ def install(lab, machine, environment):
     lab.happen(f"{machine.name} installs updates")
     if "kernel" in (machine.read("updates") or ""):
         machine.write("run/reboot-required", "")
+    if "libbroken" in (machine.read("updates") or ""):
+        machine.write("container-faults", "start")
     machine.write("updates", "")
+
+
+def upgradable(lab, machine, environment):
+    files = ("updates", "engine-updates", "kept-back")
+    return "\n".join(machine.read(name) or "" for name in files)

@@ -28,7 +28,7 @@ survey.network_check.preflight survey.preflight.warn survey.versions.prepare sur
 survey.docker.request survey.docker.refuse survey.docker.changes
 commands.bootstrap.steps.copy_to_new_nodes commands.bootstrap.steps.trust_everywhere
 commands.bootstrap.forming.reconcile consul.reconcile.reconcile consul.backup.record_issuer
-images.push.copy_to_new_nodes"""
+images.push.copy_to_new_nodes commands.up.pending_repairs.reconcile"""
 """Functions in ``provision.cluster`` that examine or set up what the machines do not have."""
 
 

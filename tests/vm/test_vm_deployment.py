@@ -87,3 +87,15 @@ def test_node_upgrade_reboots_a_node_and_brings_its_data_back(cluster):
     wait_for(cluster, "two")
     cluster.provision("node", "upgrade", home, "-y")
     assert cluster.ssh(home, read).split() == [next_boot, *next_starts]
+
+
+def test_two_replicas_answer_behind_the_mesh_while_each_node_is_upgraded(cluster):
+    cluster.ssh(cluster.nodes[0], "docker service scale shop_web=2")
+    play = "[{hosts: all, gather_facts: false, tasks: [{command: systemctl restart docker}]}]"
+    (cluster.folder / "restart.yml").write_text(play)
+    with ThreadPoolExecutor(1) as thread:
+        arguments = ("node", "upgrade", "--playbook", "restart.yml", "-y")
+        upgrade = thread.submit(cluster.provision, *arguments)
+        while wait([upgrade], timeout=1).not_done:
+            assert "two" in answers(cluster)  # The node that restarts is no entrance meanwhile.
+    upgrade.result()

@@ -1,4 +1,4 @@
-"""Read what an administrator has switched off or held on a node."""
+"""Read what an administrator has switched off, held or left unfinished on a node."""
 
 from __future__ import annotations
 
@@ -29,9 +29,18 @@ def units(names: List[str]) -> Dict[str, Dict[str, str]]:
 
 def held_packages(database: str = "/var/lib/dpkg/status") -> List[str]:
     """Return the installed packages that are on hold. `apt-mark` would first read all lists."""
+    return _packages("hold ok installed", database)
+
+
+def unconfigured_packages(database: str = "/var/lib/dpkg/status") -> List[str]:
+    """Return the packages whose installation has failed, or was interrupted."""
+    return _packages(r"\S+ \S+ (half-configured|half-installed|unpacked)", database)
+
+
+def _packages(status: str, database: str) -> List[str]:
     if not os.path.exists(database):
         return []
     with open(database, encoding="utf-8", errors="replace") as file:
         entries = file.read().split("\n\n")
-    held = (entry for entry in entries if "\nStatus: hold ok installed" in entry)
-    return sorted({name for entry in held for name in re.findall(r"(?m)^Package: (\S+)", entry)})
+    matching = "\n".join(filter(re.compile("\nStatus: " + status).search, entries))
+    return sorted(set(re.findall(r"(?m)^Package: (\S+)", matching)))

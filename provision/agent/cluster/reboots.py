@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import os
 import re
-from typing import List
+from functools import cmp_to_key
+from typing import Any, List
+
+from provision.agent.packages import dpkg
 
 
 def reason(root: str = "/") -> str:
@@ -31,13 +34,15 @@ def _new_kernels(root: str) -> List[str]:
         name.partition("-")[2]
         for name in os.listdir(folder)
         if name.startswith("vmlinuz-")
-        and _version(name) >= running
+        and _version(name.partition("-")[2]) >= running
         and os.lstat(os.path.join(folder, name)).st_ctime > int(boot.group(1))
     ]
 
 
-def _version(text: str) -> List[int]:
-    return [int(number) for number in re.findall(r"\d+", text)]
+def _version(release: str) -> Any:
+    """Return a key that sorts kernels as dpkg does, without flavors such as ``-cloud-amd64``."""
+    release = re.sub(r"-(rc\d)", r"~\1", release.strip())
+    return cmp_to_key(dpkg.compare)(re.sub(r"-[A-Za-z].*", "", release))
 
 
 def _read(root: str, path: str) -> str:

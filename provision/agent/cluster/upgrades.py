@@ -7,12 +7,13 @@ they cannot stay in effect after a kill.
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import subprocess
 import tempfile
 from contextlib import suppress
-from typing import Any, Dict, Optional, Tuple
+from typing import Any, Dict, List, Optional, Tuple
 
 from provision.agent.cluster.restart import write_file
 from provision.agent.packages import aptget, dpkg
@@ -24,8 +25,16 @@ ENGINE_PACKAGES = ("docker.io", "docker-ce")
 PREFERENCES = "/run/provision-upgrade.pref"
 """It is never removed, because an apt that waits for its lock has not read it yet."""
 
-_DOCKER = (*ENGINE_PACKAGES, "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc")
-_KEPT = " ".join((*_DOCKER, "moby-*", "consul", "consul-enterprise"))
+DOCKER_PACKAGES = (
+    *ENGINE_PACKAGES,
+    "docker-cli",
+    "docker-ce-cli",
+    "containerd",
+    "containerd.io",
+    "runc",
+)
+CONSUL_PACKAGES = ("consul", "consul-enterprise")
+_KEPT = " ".join((*DOCKER_PACKAGES, "moby-*", *CONSUL_PACKAGES))
 _PINS = (
     f"Package: {_KEPT}\nPin: release a=now\nPin-Priority: 1001\n\n"
     f"Package: {_KEPT}\nPin: version *\nPin-Priority: -1\n\n"
@@ -39,7 +48,7 @@ def simulate_engine(environment: Dict[str, str]) -> Optional[str]:
     task = ModuleTask(_ARGS, env=environment)
     aptget.run(task, ["update"], aptget.LOCK_TIMEOUT)
     # After a killed upgrade, a package may be only unpacked.
-    known = filter(None, map(dpkg.packages().find, _DOCKER))
+    known = filter(None, map(dpkg.packages().find, DOCKER_PACKAGES))
     installed = [p.name for p in known if not p.status.endswith(("config-files", "not-installed"))]
     if not set(installed) & set(ENGINE_PACKAGES):
         return None
@@ -56,11 +65,33 @@ def simulate_system(environment: Dict[str, str]) -> Optional[str]:
     return aptget.run(task, [*_UPGRADE, "--simulate"], aptget.LOCK_TIMEOUT, _options()).stdout
 
 
+def upgradable(environment: Dict[str, str]) -> str:
+    """Return the names of all packages that have an update, one per line."""
+    task = ModuleTask(_ARGS, env=environment)
+    listing = task.run(["apt", "list", "--upgradable"], env=aptget.ENVIRONMENT, must_succeed=True)
+    return "\n".join(re.findall(r"(?m)^([^/\s]+)/", listing.stdout))
+
+
 def install(environment: Dict[str, str]) -> None:
     """Install all updates that remove nothing. Edited configuration files stay."""
     # needrestart would restart Docker and Consul after an update of one of their libraries.
     environment = dict(environment, NEEDRESTART_SUSPEND="1", NEEDRESTART_MODE="l")
-    aptget.run(_DetachedTask(_ARGS, env=environment), _UPGRADE, aptget.LOCK_TIMEOUT, _options())
+    task = _DetachedTask(_ARGS, env=environment)
+    try:
+        aptget.run(task, _UPGRADE, aptget.LOCK_TIMEOUT, _options())
+    except ModuleFailed as error:
+        lines = script_output(task.output)
+        if not lines:
+            raise
+        raise ModuleFailed("\n  ".join([f"{error}; the package's script said:", *lines])) from None
+
+
+def script_output(log: str) -> List[str]:
+    """Return the last lines that a package's script printed before dpkg reported its failure."""
+    before, separator, _ = log.partition("dpkg: error processing")
+    sections = re.split(r"(?m)^(?:Setting up|Preparing to unpack|Processing triggers) .*", before)
+    lines = [line.strip() for line in sections[-1].splitlines() if line.strip()]
+    return lines[-15:] if separator else []
 
 
 def _options() -> Tuple[str, ...]:
@@ -80,6 +111,9 @@ def _options() -> Tuple[str, ...]:
 class _DetachedTask(ModuleTask):
     """Runs programs that outlive the agent, so that a lost connection does not interrupt dpkg."""
 
+    output = ""
+    """Both streams of the last program, in the order in which it wrote them."""
+
     def run(self, command: Any, *_: Any, **options: Any) -> Completed:
         # The agent kills its descendants when it ends. This shell's child is not one for long.
         shell = ["sh", "-c", '{ "$@" >&2; echo $?; } &', "sh", *command]
@@ -96,4 +130,5 @@ class _DetachedTask(ModuleTask):
             if not status:
                 raise ModuleFailed(f"{command[0]} was killed")
             log.seek(0)
-            return Completed(int(status), "", log.read().decode(errors="replace"))
+            self.output = log.read().decode(errors="replace")
+            return Completed(int(status), "", self.output)

@@ -149,8 +149,13 @@ class OwnPlaybook:
 
 def upgrade(
     target: Target, nodes: Sequence[str], playbook: OwnPlaybook | None, consent: Consent
-) -> None:
-    """Update the operating system of some nodes, by default all, one at a time."""
+) -> list[str]:
+    """Update the operating system of some nodes, by default all, one at a time.
+
+    Returns:
+        a line for each group of updates that was left out.
+    """
+    omissions: list[str] = []
 
     def steps(operation: Operation) -> list[Step[Operation]]:
         cluster = operation.cluster
@@ -165,11 +170,17 @@ def upgrade(
             operation, names or cluster.declaration.names, asks_apt=playbook is None
         )
         planned = upgrade_plan.plan(snapshot.cluster, snapshot.systems, snapshot.failing, work)
-        if not planned:
+        omissions[:] = upgrade_plan.omissions(snapshot.systems)
+        for line in omissions:
+            operation.progress(f"warning: {line}")
+        if not planned and omissions:
+            operation.progress("this command has no updates to install, and no reboot is needed")
+        elif not planned:
             operation.progress("there are no updates, and no reboot is needed")
         return with_approval(planned, "Upgrade these nodes?" if consent.prompt else "")
 
     change_cluster(target, Operation, steps, consent=consent)
+    return omissions
 
 
 def _play(playbook: OwnPlaybook, cluster: Cluster, name: str) -> int:

@@ -15,6 +15,7 @@ from provision.access.homes import Homes, Layout, data_of, find_copies, read_onl
 from provision.access.view import NoAnswer, Node
 from provision.agent.docker.engine_api import segment
 from provision.agent.docker.images import content_of
+from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap.command import bootstrap, require_valid_settings
 from provision.cluster.commands.up.command import up
 from provision.cluster.commands.up.observe import refuse_lost_keys
@@ -35,10 +36,14 @@ from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey import effects, versions
 from provision.cluster.survey.model import Survey, Volume
+from provision.cluster.survey.restart import moving_replicas
+from provision.cluster.swarm.container_gate import require_containers
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
+from provision.cluster.swarm.spreading import spread
 from provision.cluster.swarm.state import data_root
 from provision.errors import MachineError, UsageError
 from provision.report.command_output import CommandOutput
+from provision.transport.pool import SessionPool
 
 
 def replace(
@@ -129,7 +134,7 @@ def replace(
         prepare = Prepare(old.name, selection, parts, has_copy, record)
         return [
             *with_approval([prepare, *plan], f"Replace {old.name}, and destroy its machine?"),
-            Rebuild(old.name, parts),
+            Rebuild(old.name, parts, moving_replicas(survey, old.name)),
         ]
 
     execute(
@@ -198,10 +203,15 @@ class SaveData(Step[Operation]):
 
 @dataclass(frozen=True)
 class Rebuild(Step[Operation]):
-    """Plan and run the rounds that depend on the new machine, under the same lock."""
+    """Plan and run the rounds that depend on the new machine, under the same lock.
+
+    Parameters:
+        moved: the services with several replicas that have left the old machine.
+    """
 
     node: str
     parts: Sequence[str]
+    moved: Collection[str] = ()
 
     repairs = True
     plays = True
@@ -215,7 +225,19 @@ class Rebuild(Step[Operation]):
         up(store.root, store.name, UpRequest({}), output)
         if self.parts:
             bootstrap(store.root, store.name, self.parts, output=output)
+        if "swarm" in self.parts:
+            self._resume_service(operation)
         output.progress(self.node, "replaced")
+
+    @convert_no_answer()
+    def _resume_service(self, operation: Operation) -> None:
+        """Try a container on the new machine, and give it replicas again."""
+        cluster = Cluster.open(operation.cluster.store.root, operation.cluster.name)
+        with SessionPool() as sessions:  # The machine has a new host key.
+            operation = dataclasses.replace(operation, cluster=cluster, sessions=sessions)
+            node = cluster.node(self.node)
+            require_containers(operation, node, (), hint="run `provision verify` after the repair")
+            spread(operation, node, self.moved)
 
 
 @contextmanager

@@ -7,7 +7,6 @@ import shlex
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 
 from provision import grouping
@@ -20,11 +19,12 @@ from provision.cluster.commands.sharing import origin as origins
 from provision.cluster.commands.sharing.origin import Origin
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.executor.at_work import command_at_work
 from provision.cluster.executor.unfinished import REBUILD, RECOVERY, Work
 from provision.cluster.executor.unfinished import read as read_unfinished
-from provision.cluster.node_variables import declared_variables
 from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.cluster.survey import versions
+from provision.cluster.survey.declared_view import with_settings
 from provision.cluster.survey.logins import refused_logins
 from provision.cluster.survey.node_faults import MISSING, SILENT, Explanations, Fault, NodeStatus
 from provision.terminal import clean
@@ -34,7 +34,9 @@ from provision.verify import remedies
 from provision.verify.checks import (
     consul,
     consul_security,
+    containers,
     deliberate,
+    installed,
     network,
     network_agents,
     programs,
@@ -143,6 +145,7 @@ class Status:
         warnings: problems that do not make the cluster unhealthy.
         services: the users' services; None if no manager lists them.
         unfinished: what interrupted or running commands have begun.
+        at_work: names the command that is changing the cluster now. Nothing needs a repair then.
     """
 
     cluster: Cluster
@@ -155,6 +158,7 @@ class Status:
     unfinished: Sequence[Work] = ()
     last_backup: LastBackup | None = None
     last_restore_drill: LastRestoreDrill | None = None
+    at_work: str = ""
 
     @property
     def healthy(self) -> bool:
@@ -164,6 +168,8 @@ class Status:
     @property
     def repair(self) -> tuple[str, str] | None:
         """Return the command that repairs the cluster and its purpose; None if there is none."""
+        if self.at_work:
+            return None
         for work in (REBUILD, RECOVERY):
             if work in self.unfinished:
                 return work.command, f"continue {work.subject}"
@@ -184,12 +190,16 @@ class Status:
             for node in self.nodes
             for fault in node.faults
         ]
-        return faults + [
+        findings = faults + [
             (check.name, finding)
             for check in self.checks
             for finding in check.findings
             if finding.is_cause or explanations.unexplained(check.name.partition(".")[0], [finding])
         ]
+        if not self.at_work:
+            return findings
+        wait = repairs.by_hand(f"wait until {self.at_work} has finished")
+        return [(name, replace(f, hint="", repair=None, choices=(wait,))) for name, f in findings]
 
 
 def node_rows(cluster: Cluster) -> list[NodeStatus]:
@@ -228,11 +238,13 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
             unreachable=unreachable,
             more_sessions=lambda: stack.enter_context(SessionPool()),
         )
+        view = with_settings(view, cluster)
         view = snapshot.frozen(view) if any_running else view
         pool = stack.enter_context(ThreadPool(CHECKS_AT_ONCE))
         work = pool.submit(
             lambda: list(read_unfinished(cluster.store, view if any_running else None))
         )
+        at_work = pool.submit(command_at_work, cluster.store, view if any_running else None)
         notices = pool.submit(lambda: _notices(view) if any_running else [])
         if any_running:
             consul_checks = (
@@ -245,6 +257,8 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
                 *programs.CHECKS,
                 *tls_checks.CHECKS,
                 version_checks.docker,
+                *containers.CHECKS,
+                *installed.checks(view),
                 *(consul_checks if view.has_consul else ()),
                 *swarm.CHECKS,
                 *network_agents.CHECKS,
@@ -259,8 +273,7 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
                 listed_services, port_checks = _list_services(view)
             checks = _without_unformed([*checks, *port_checks], rows[0].unformed)
             needs_repair = remedies.may_be_network(f for check in checks for f in check.findings)
-            declared = replace(view, variables=partial(declared_variables, cluster))
-            if needs_repair and (causes := network.find_blocked(declared)):
+            if needs_repair and (causes := network.find_blocked(view)):
                 ports = CheckStatus(network.ports.name, network.ports.description, causes)
                 checks = [ports, *checks]
         unfinished = work.result()
@@ -283,18 +296,26 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
         unfinished,
         LastBackup.read(cluster.store),
         LastRestoreDrill.read(cluster.store),
+        at_work.result(),
     )
     return result, [row.name for row in refusing]
 
 
 def _notices(view: ClusterView) -> list[str]:
-    """Return the warnings about nodes: the states that were set on purpose, and due reboots."""
+    """Return the warnings about nodes: deliberate states, and faults that no service notices."""
     reboots = [
         Finding(name, "needs a reboot", state.reboot_reason, f"run `provision node upgrade {name}`")
         for name, state in snapshot.of_all(view, "reboot").items()
         if state.reboot_reason
     ]
-    return [*map(str, deliberate.notices(view)), *grouping.condensed(map(str, reboots))]
+    hint = "run `dpkg --configure -a` on it, which shows why"
+    packages = [
+        Finding(name, "has half-configured packages", ", ".join(state.unconfigured_packages), hint)
+        for name, state in snapshot.of_all(view, "unconfigured").items()
+        if state.unconfigured_packages
+    ]
+    faults = [*reboots, *packages, *installed.notices(view)]
+    return [*map(str, deliberate.notices(view)), *grouping.condensed(map(str, faults))]
 
 
 def _finished(

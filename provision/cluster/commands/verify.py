@@ -26,7 +26,7 @@ from provision.cluster.commands.status import (
 )
 from provision.cluster.connections.platforms import view_with_platforms
 from provision.cluster.images.probe import build_probe_image
-from provision.cluster.node_variables import declared_variables
+from provision.cluster.survey.declared_view import with_settings
 from provision.errors import ProvisionError, UsageError
 from provision.machines.docker import guests
 from provision.machines.places import PLATFORMS_FILE
@@ -143,11 +143,10 @@ def verify(
         ]
         verdict = run_suite(
             replace(
-                view,
+                with_settings(view, cluster),
                 is_lasting=lambda check, subject: bool(lasting_faults(check, subject)),
                 unformed=nodes[0].unformed,
                 all_pairs=all_pairs,
-                variables=partial(declared_variables, cluster),
             ),
             areas=[area for area in AREAS if builtin and (area != "consul" or view.has_consul)],
             prepare=lambda: swarm_faults or image_build.result(),

@@ -144,11 +144,10 @@ class Lock:
     def _wait_for(self, row: Mapping[str, Any]) -> None:
         """Wait until another lock is released, or remove it once its holder is dead."""
         holder, self.has_waited = _holder(row), True
-        who = f"process {holder.get('process')} on {holder.get('host')}"
-        who = clean(f"`{holder['command']}` ({who})" if holder.get("command") else who)
+        who = describe(holder)
         renewed = answered = 0.0
         for elapsed in attempts(math.inf):
-            if _has_ended(holder):
+            if has_ended(holder):
                 break
             if os.environ.get(_PARENT) == f"{holder.get('process')}@{holder.get('host')}":
                 raise UsageError(
@@ -263,7 +262,13 @@ def _system() -> str:
         return f"{socket.gethostname()} {uuid.getnode()} {os.getuid()}"
 
 
-def _has_ended(holder: Mapping[str, str]) -> bool:
+def describe(holder: Mapping[str, str]) -> str:
+    """Return a phrase that names the command with a lock."""
+    who = f"process {holder.get('process')} on {holder.get('host')}"
+    return clean(f"`{holder['command']}` ({who})" if holder.get("command") else who)
+
+
+def has_ended(holder: Mapping[str, str]) -> bool:
     if holder.get("system") != _system():
         return False
     if holder.get("process") == str(os.getpid()):

@@ -14,9 +14,11 @@ from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.push import LineProgress, Pushed, push
 from provision.cluster.images.source import ImageSource
 from provision.cluster.steps.operation import Operation
+from provision.cluster.survey.declared_view import with_settings
 from provision.errors import UsageError
 from provision.located import plain_yaml
 from provision.machines.store import ClusterStore
+from provision.verify.checks.installed import lacks_registry_files
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,11 +67,10 @@ def registry_of(cluster: Cluster) -> Registry:
 
 
 def trust_everywhere(operation: Operation) -> None:
-    """Give the registry's certificates to the nodes that have joined since it was started."""
+    """Give the registry's certificates to the nodes that are new, or have lost them."""
     if variables_file(operation.cluster.store).exists():
-        view = operation.view
-        key = f"/etc/docker/certs.d/{registry_of(operation.cluster).address}/client.key"
-        if names := [node.name for node in view.nodes if view.run(node, "test", "-e", key).rc == 1]:
+        view = with_settings(operation.view, operation.cluster)
+        if names := [node.name for node in view.nodes if lacks_registry_files(view, node)]:
             operation.play("registry", {"registry_trust_only": True}, names)
 
 

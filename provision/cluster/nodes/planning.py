@@ -21,7 +21,7 @@ from provision.cluster.survey import effects
 from provision.cluster.survey.effects import Disposal, of_ended_tasks, of_power_off
 from provision.cluster.survey.interruption import of_tasks
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.restart import fates, services_with_data
+from provision.cluster.survey.restart import departures, services_with_data
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.errors import MachineError, UsageError
 
@@ -177,7 +177,7 @@ def plan_replacement(
         for effect in _evictions(snapshot, name, [name])
     ]
     waiting = {effect.name for effect in evictions if effect.verb == Verb.RESTART}
-    starting = {fate.task.service for fate in fates(survey, name) if not fate.task.is_running}
+    starting = {fate.task.service for fate in departures(survey, name) if not fate.task.is_running}
     drains, leave = _departure(snapshot, name, disposal, evictions, wait)
     return [
         *_pins(survey, users & waiting if drains else ()),
@@ -229,7 +229,7 @@ def plan_stop(snapshot: Snapshot, names: Sequence[str], *, kill: bool = False) -
     quorum = Quorum("managers", {node.name: node.name in running for node in declaration.managers})
     expected, movable, finishing = list[Effect](), set(), set()
     for node in nodes:
-        own = fates(survey, node.name)
+        own = departures(survey, node.name)
         data = {f.task.service: f.data for f in own if f.data and not f.task.is_global}
         movable |= {fate.task.service for fate in own if fate.rivals}
         tasks = [f.task for f in own if f.task.is_running and "Job" not in f.task.mode]
@@ -302,15 +302,20 @@ def _evictions(
 ) -> list[Effect]:
     """Return the services that leave a node. One whose task finds no room elsewhere stops."""
     moved = {effect.name for effect in moves if effect.kind == Kind.SERVICE}
-    own = fates(snapshot.survey, name)
+    own = departures(snapshot.survey, name)
     stuck = {f.task.service: f.reason for f in own if f.verb == "stop" or not f.has_room}
-    return [
-        replace(effect, verb=Verb.STOP, details=stuck[effect.name])
-        if effect.name in stuck and not (effect.verb == Verb.STOP and effect.details)
-        else effect
-        for effect in effects.of_eviction(snapshot.survey, name, leaving)
-        if effect.name not in moved
-    ]
+    outages = {fate.task.service: fate.outage for fate in own if fate.outage}
+
+    def explained(effect: Effect) -> Effect:
+        is_explained_stop = effect.verb == Verb.STOP and bool(effect.details)
+        if effect.name in stuck and not is_explained_stop:
+            return replace(effect, verb=Verb.STOP, details=stuck[effect.name])
+        if effect.verb == Verb.MOVE and not effect.details:
+            return replace(effect, details=outages.get(effect.name, ""))
+        return effect
+
+    evictions = effects.of_eviction(snapshot.survey, name, leaving)
+    return [explained(effect) for effect in evictions if effect.name not in moved]
 
 
 def _violations(snapshot: Snapshot, name: str, **spec: object) -> list[Effect]:

@@ -39,7 +39,11 @@ def observe(operation: Operation, names: Sequence[str], *, asks_apt: bool = True
         node = operation.cluster.node(name)
         output = call_apt(operation, node, upgrades.simulate_system) if asks_apt else ""
         updates = None if output is None else parse_changes(output)
-        return System(updates, reboot_reason(operation, name))
+        has_lists = asks_apt and updates is not None
+        outdated = call_apt(operation, node, upgrades.upgradable) if has_lists else ""
+        planned = {change.name.partition(":")[0] for change in updates or ()}
+        left_out = sorted(set((outdated or "").split()) - planned)
+        return System(updates, reboot_reason(operation, name), left_out)
 
     with ThreadPool(16) as pool:
         systems = dict(zip(names, pool.map(system, names), strict=True))

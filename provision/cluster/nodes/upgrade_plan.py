@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from provision import grouping
+from provision.agent.cluster.upgrades import CONSUL_PACKAGES, DOCKER_PACKAGES
 from provision.cluster.model.changes import Verb
 from provision.cluster.nodes.upgrade_steps import InstallUpdates, Reboot, RunOwnPlaybook
 from provision.cluster.steps.common import AwaitHealthy
@@ -15,6 +17,7 @@ from provision.cluster.swarm import rolling
 from provision.cluster.swarm.restart_steps import Maintain
 from provision.cluster.swarm.upgrade import PackageChange
 from provision.errors import UsageError
+from provision.terminal import clean
 from provision.verify.checks.services import replicas
 
 
@@ -25,10 +28,12 @@ class System:
     Parameters:
         updates: None if it has no apt.
         reboot: why it needs a reboot already, or "".
+        left_out: the packages whose updates this command does not install.
     """
 
     updates: Sequence[PackageChange] | None = ()
     reboot: str = ""
+    left_out: Sequence[str] = ()
 
 
 def plan(
@@ -69,3 +74,25 @@ def plan(
     stopped = {f"service {effect.name}" for effect in effects if effect.verb == Verb.STOP}
     waits = [AwaitHealthy(), AwaitHealthy(checks=[replicas], ignored={*failing, *stopped})]
     return rolling.plan(snapshot, steps, waits)
+
+
+def omissions(systems: Mapping[str, System]) -> list[str]:
+    """Return a line for each group of updates that is left out, with the way to install it."""
+    nodes_by_text: dict[str, list[str]] = {}
+    for node, system in systems.items():
+        packages_by_way: dict[str, list[str]] = {}
+        for package in system.left_out:
+            packages_by_way.setdefault(_way_to_update(package), []).append(package)
+        for way, packages in packages_by_way.items():
+            nodes_by_text.setdefault(clean(f"{', '.join(packages)}; {way}"), []).append(node)
+    return [
+        f"not updated on {grouping.names(nodes)}: {text}" for text, nodes in nodes_by_text.items()
+    ]
+
+
+def _way_to_update(package: str) -> str:
+    if package in DOCKER_PACKAGES:
+        return "run `provision swarm upgrade`"
+    if package in CONSUL_PACKAGES:
+        return "run `provision consul upgrade`"
+    return "kept back by apt; `apt-get --simulate install PACKAGE` on the node shows why"

@@ -76,7 +76,7 @@ def pause(operation: Operation, manager: Node, identity: str, rivals: Collection
     for entry in active:
         change(operation, manager, entry.id, availability="pause", labels={HOLD_LABEL: identity})
     if active:
-        operation.progress(f"note: {names_of(active)}: paused, so that tasks wait for their data")
+        operation.progress(f"note: {names_of(active)}: paused, so that tasks wait for their node")
 
 
 def release(operation: Operation, manager: Node, identity: str) -> None:

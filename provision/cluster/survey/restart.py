@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from provision.cluster.model.changes import Effect, Kind, Verb
+from provision.cluster.survey import replicas
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.interruption import of_containers
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey
@@ -30,7 +31,9 @@ class Fate:
         reason: why it does not move.
         data: its local volumes and the folders that it mounts for writing.
         has_room: whether another node could run it.
-        rivals: the IDs of the other nodes on which Swarm might start it without its data.
+        rivals: the IDs of the other nodes that have to pause, so that it waits for its own.
+        outage: says that its service stops answering, although it has no local data.
+        goes_first: whether it moves while the other replicas on its node still answer.
     """
 
     task: Task
@@ -39,18 +42,39 @@ class Fate:
     data: tuple[str, ...] = ()
     has_room: bool = True
     rivals: frozenset[str] = frozenset()
+    outage: str = ""
+    goes_first: bool = False
+
+    @property
+    def details(self) -> str:
+        return "; ".join(filter(None, (self.reason, self.outage)))
 
 
 def fates(survey: Survey, name: str, identity: str = "") -> list[Fate]:
-    """Return the fate of each task on a node. Without a manager's answer, there are none.
+    """Return the fate of each task on a node that restarts. See ``departures``."""
+    schedule = schedule_with(survey, name, identity)
+    result = _keep_apart(departures(survey, name, identity), schedule)
+    if any(fate.rivals for fate in result):
+        result = [_without_drain(fate) for fate in result]
+    return _with_outages(result, schedule)
+
+
+def schedule_with(survey: Survey, name: str, identity: str = "") -> Schedule:
+    """Return the tasks and nodes of a node's swarm."""
+    identity = identity or (survey.nodes.get(name) or NodeSurvey(name)).swarm.get("NodeID", "")
+    schedules = (other.schedule for other in survey.nodes.values())
+    return next((s for s in schedules if identity in [n["ID"] for n in s.nodes]), Schedule())
+
+
+def departures(survey: Survey, name: str, identity: str = "") -> list[Fate]:
+    """Return where each task on a node can go. Without a manager's answer, there are none.
 
     Parameters:
         identity: the node's ID in the swarm, in case the node did not answer.
     """
     node = survey.nodes.get(name) or NodeSurvey(name)
     identity = identity or node.swarm.get("NodeID", "")
-    schedules = (other.schedule for other in survey.nodes.values())
-    schedule = next((s for s in schedules if identity in [n["ID"] for n in s.nodes]), Schedule())
+    schedule = schedule_with(survey, name, identity)
     others = [row for row in schedule.nodes if row["ID"] != identity]
     placed = [task for task in schedule.tasks if task.node != identity]
     result = []
@@ -73,9 +97,56 @@ def fates(survey: Survey, name: str, identity: str = "") -> list[Fate]:
         else:
             placed.append(replace(task, node=destination))
             result.append(Fate(task, Verb.MOVE))
-    if any(fate.rivals for fate in result):
-        return [_without_drain(fate) for fate in result]
+    return _with_outages(result, schedule)
+
+
+def _with_outages(plan: Sequence[Fate], schedule: Schedule) -> list[Fate]:
+    """Mark the replicas that go first, and the services that are down nevertheless."""
+    moving = {fate.task.service for fate in plan if fate.verb == Verb.MOVE}
+    result = []
+    for fate in plan:
+        ready = replicas.running(schedule.tasks, fate.task.service)
+        if fate.task not in ready or fate.data or fate.task.has_home or fate.verb == Verb.STOP:
+            result.append(fate)
+            continue
+        outage = replicas.outage(ready, can_move=fate.task.service in moving)
+        goes_first = fate.verb == Verb.MOVE and fate.task in replicas.first_half(ready)
+        result.append(replace(fate, outage=outage, goes_first=goes_first))
     return result
+
+
+def _keep_apart(plan: list[Fate], schedule: Schedule) -> list[Fate]:
+    """Let a replica wait for its node if it would join all others, and could never leave them."""
+    rigid = [f for f in plan if f.verb == Verb.MOVE and not f.task.is_replaced_when_stopped]
+    if any(fate.outage for fate in rigid):  # The pause would keep that service down for longer.
+        return plan
+    result = []
+    for fate in plan:
+        task = fate.task
+        destinations = {
+            row["ID"]
+            for row in schedule.nodes
+            if row["ID"] != task.node and _is_active(row)
+            if all(meets(row, text) for text in task.constraints)
+        }
+        places = {other.node for other in replicas.running(schedule.tasks, task.service)}
+        if fate in rigid and len(destinations) == 1 and places == {task.node, *destinations}:
+            reason = "its other replicas answer meanwhile"
+            result.append(Fate(task, Verb.RESTART, reason, rivals=frozenset(destinations)))
+        else:
+            result.append(fate)
+    return result
+
+
+def _is_active(row: Mapping[str, Any]) -> bool:
+    return (row["Spec"]["Availability"], row["Status"]["State"]) == ("active", "ready")
+
+
+def moving_replicas(survey: Survey, name: str) -> set[str]:
+    """Return the services with several replicas of which one can leave a node."""
+    all_tasks = schedule_with(survey, name).tasks
+    services = {fate.task.service for fate in departures(survey, name) if fate.verb == Verb.MOVE}
+    return {service for service in services if len(replicas.running(all_tasks, service)) > 1}
 
 
 def local_data(survey: Survey, node: NodeSurvey, task: Task) -> tuple[str, ...]:
@@ -149,7 +220,7 @@ def of_restart(survey: Survey, nodes: Collection[str]) -> list[Effect]:
     effects = []
     for name in filter(survey.nodes.__contains__, nodes):
         for fate in fates(survey, name):
-            effects.append(Effect(fate.verb, Kind.SERVICE, fate.task.service, name, fate.reason))
+            effects.append(Effect(fate.verb, Kind.SERVICE, fate.task.service, name, fate.details))
         effects += of_containers(survey, name, Verb.RESTART)
     return list(dict.fromkeys(effects))
 
@@ -168,9 +239,7 @@ def _without_drain(fate: Fate) -> Fate:
 
     There, a task moves because its container is stopped. Swarm must be certain to replace it.
     """
-    task = fate.task
-    is_replaced = task.restart == "any" and not task.max_attempts and task.mode == "Replicated"
-    if fate.verb != Verb.MOVE or is_replaced:
+    if fate.verb != Verb.MOVE or fate.task.is_replaced_when_stopped:
         return fate
     return replace(fate, verb=Verb.RESTART, reason="Swarm might not replace it if it stopped first")
 
@@ -183,14 +252,14 @@ def _place(
     if not task.constraints:
         reason = "no other node is active"
     for row in allowed:
-        if (row["Spec"]["Availability"], row["Status"]["State"]) != ("active", "ready"):
+        if not _is_active(row):
             continue
         tasks = [other for other in placed if other.node == row["ID"]]
         size = (row.get("Description") or {}).get("Resources") or {}
-        replicas = sum(other.service_id == task.service_id for other in tasks)
+        count = sum(other.service_id == task.service_id for other in tasks)
         if ports := sorted(task.host_ports & {p for other in tasks for p in other.host_ports}):
             reason = f"its port {ports[0]} is in use on the other nodes"
-        elif 0 < task.max_per_node <= replicas:
+        elif 0 < task.max_per_node <= count:
             reason = "the other nodes have their maximum of its replicas"
         elif (task.cpus and sum(t.cpus for t in (task, *tasks)) > size.get("NanoCPUs", 0)) or (
             task.memory and sum(t.memory for t in (task, *tasks)) > size.get("MemoryBytes", 0)

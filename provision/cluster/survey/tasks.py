@@ -8,6 +8,9 @@ from typing import Any
 
 from provision.access.homes import is_constraint
 
+_LONGEST_DELAY = 60.0
+"""Seconds. A service with a longer restart delay is a periodic job, for which no command waits."""
+
 
 @dataclass(frozen=True, slots=True)
 class Task:
@@ -21,6 +24,7 @@ class Task:
         restart: the restart condition: ``any``, ``on-failure`` or ``none``.
         max_per_node, max_attempts: 0 for no limit.
         has_home: whether it waits for its data. ``constraints`` are only those of the user.
+        delay: seconds until Swarm replaces it after it has ended.
     """
 
     id: str
@@ -38,6 +42,13 @@ class Task:
     restart: str = "any"
     max_attempts: int = 0
     has_home: bool = False
+    delay: float = 0
+
+    @property
+    def is_replaced_when_stopped(self) -> bool:
+        """Return whether Swarm starts a successor soon, however its container ends."""
+        always_restarts = self.restart == "any" and not self.max_attempts
+        return self.mode == "Replicated" and always_restarts and self.delay <= _LONGEST_DELAY
 
     @property
     def is_global(self) -> bool:
@@ -75,5 +86,6 @@ def _task(row: Mapping[str, Any]) -> Task:
         cpus=int(row["cpus"]),
         memory=int(row["memory"]),
         restart=str(row["restart"]),
+        delay=float(row.get("delay", 0)),
         max_attempts=int(row["max_attempts"]),
     )

@@ -19,6 +19,7 @@ from provision.cluster.placement import hold
 from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm.autolock import has_lost_networks, unlock
+from provision.cluster.swarm.container_gate import require_containers
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, idle_tasks, latest_error
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
@@ -42,7 +43,7 @@ class AwaitedTask:
     Parameters:
         number: its slot; 0 in a global service.
         must_run: whether it ran before, and is no job.
-        is_held: whether other nodes are paused for it.
+        is_held: whether other nodes are paused for its data.
     """
 
     service: str
@@ -114,6 +115,8 @@ def bring_back(
     if manager is not None:
         entry = next(entry for entry in members(view, manager) if entry.id == identity)
         availability = entry.labels.get(RESTART_LABEL, "")
+        if availability and "failures" in record:
+            _require_containers(operation, node, record["failures"])
         # A paused node must be active for a moment to get its tasks back.
         if availability in ("active", "pause"):
             hold.change(operation, manager, identity, availability="active")
@@ -138,6 +141,23 @@ def bring_back(
             host=node.name,
             hint="start them with `docker start` on the node, and run the same command again",
         )
+
+
+def _require_containers(operation: Operation, node: Node, earlier: Collection[str]) -> None:
+    hint = f"repair the node, or run `provision node activate {node.name}` to use it as it is"
+    try:
+        require_containers(operation, node, earlier, hint=hint)
+    except MachineError:
+        # Plain containers cannot run anywhere else, and may not need what is broken.
+        operation.view.call(node, agent.start_containers, action=_FINISH)
+        raise
+
+
+def release_unneeded_pause(operation: Operation, node: Node, identity: str) -> None:
+    """Return the other nodes to service after a failed restart, at which no data is at stake."""
+    with suppress(ProvisionError, NoAnswer):
+        if manager := hold.manager_of(operation.view, identity, node):
+            hold.release(operation, manager, identity)
 
 
 def _rejoin(operation: Operation, node: Node, identity: str, seconds: float) -> Node | None:

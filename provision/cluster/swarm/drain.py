@@ -13,7 +13,7 @@ from provision.cluster.placement import hold
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.restart import Fate, fates
+from provision.cluster.survey.restart import Fate, departures
 from provision.cluster.survey.tasks import Task
 from provision.errors import MachineError
 from provision.terminal import clean, quantity
@@ -28,6 +28,11 @@ POLL_INTERVAL = 0.5
 
 NO_ROOM_POLLS = 6
 """How many times in a row Swarm must find no node for a task before the wait for it ends."""
+
+MOVE_HINT = (
+    "run `provision docker service ps --no-trunc SERVICE` to see why; repair the service, or scale "
+    "it to 0"
+)
 
 
 class Slot(NamedTuple):
@@ -93,11 +98,14 @@ def drain(
             stays drained.
     """
     survey = look_at(operation, [node.name, manager.name])
-    plan = [f for f in fates(survey, node.name, identity) if f.task.service not in staying]
+    plan = [f for f in departures(survey, node.name, identity) if f.task.service not in staying]
     for fate in plan:
         if fate.data and not (fate.task.is_global or fate.task.has_home):
             line = f"{Slot.of(fate.task)} leaves its data behind: {', '.join(fate.data)}"
             operation.progress(f"warning: {node.name}: {clean(line)}")
+    first = [fate.task for fate in plan if fate.goes_first]
+    if first and wait is not None:
+        _send_ahead(operation, survey, node, manager, first, wait)
     apply_availability(operation, manager, node, identity, "drain")
     if wait is None:
         return
@@ -108,6 +116,52 @@ def drain(
             + "".join(f"\n  {reason}" for reason in reasons),
             hint=f"run `provision node activate {node.name}` to let tasks run there again",
         )
+
+
+def _send_ahead(
+    operation: Operation,
+    survey: Survey,
+    node: Node,
+    manager: Node,
+    first: Sequence[Task],
+    wait: float,
+) -> None:
+    """Move some replicas before a drain. If they do not start, leave the node as it was."""
+    identity = first[0].node
+    entry = next(entry for entry in members(operation.view, manager) if entry.id == identity)
+    hold.change(operation, manager, identity, availability="pause")
+    if reasons := move_tasks(operation, survey, node, manager, first, wait):
+        hold.change(operation, manager, identity, availability=entry.availability)
+        raise MachineError(
+            f"{node.name} was not drained, because it has the last replicas that answer:"
+            + "".join(f"\n  {reason}" for reason in reasons),
+            hint=MOVE_HINT,
+        )
+
+
+def move_tasks(
+    operation: Operation,
+    survey: Survey,
+    node: Node,
+    manager: Node,
+    moving: Sequence[Task],
+    wait: float,
+) -> list[str]:
+    """Stop tasks on a paused node, and return why their successors do not run elsewhere."""
+    if not stop_containers(operation, survey, node, moving):
+        return []
+    slots = [Slot.of(task) for task in moving]
+    return wait_for_moves(operation, manager, node, moving[0].node, slots, wait, until_empty=False)
+
+
+def stop_containers(operation: Operation, survey: Survey, node: Node, own: Sequence[Task]) -> bool:
+    """Stop the containers of a node's tasks within their grace periods, if it has listed any."""
+    ids = {task.id for task in own}
+    containers = survey.nodes[node.name].containers if node.name in survey.nodes else ()
+    if names := [container.name for container in containers if container.task in ids]:
+        # If a container does not stop, the caller's wait reports its task.
+        operation.view.run(node, "docker", "stop", "--", *names)
+    return bool(names)
 
 
 def _is_replaced(fate: Fate) -> bool:

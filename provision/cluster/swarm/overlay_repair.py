@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from provision.access import snapshot
+from provision.access.view import Finding
+from provision.agent.cluster.container_network import IP_FORWARD
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.swarm import restart
 from provision.cluster.swarm.after_restart import restart_docker
 from provision.cluster.swarm.after_restart import start_stopped_services as start_stopped_services
 from provision.errors import MachineError
 from provision.terminal import clean
-from provision.verify.checks import network, network_agents
+from provision.verify.checks import containers, network, network_agents
 
 _SHORT_WAIT = 15.0
 _REJOIN_TIMEOUT = 60.0
@@ -54,6 +58,26 @@ def repair_networks(operation: Operation) -> None:
             return
         restart.require_allowed(cluster, finding.node, text)
         operation.progress(f"note: {text}; restarting its Docker")
-        with restart.out_of_service(operation, node := cluster.node(finding.node)):
+        with restart.out_of_service(operation, node := cluster.node(finding.node), tolerant=True):
             restart_docker(operation, node)
         restarted.add(finding.node)
+
+
+@convert_no_answer()
+def repair_forwarding(operation: Operation, faults: Sequence[Finding]) -> None:
+    """Turn forwarding on again, and restart the Engines that have lost their firewall rules.
+
+    Parameters:
+        faults: the findings of ``containers.network``.
+    """
+    for fault in faults:
+        node = operation.cluster.node(fault.node)
+        if isinstance(fault, containers.NoForwarding):
+            operation.view.output(node, "tee", IP_FORWARD, stdin="1", action="turn on forwarding")
+            operation.progress(f"note: {node.name}: set net.ipv4.ip_forward to 1")
+        elif not restart.is_allowed(operation.cluster, node.name):
+            operation.progress(f"warning: {fault.statement}, and docker_restart is off")
+        else:
+            operation.progress(f"note: {fault.statement}; restarting its Docker")
+            with restart.out_of_service(operation, node, tolerant=True):
+                restart_docker(operation, node)

@@ -70,7 +70,9 @@ def upgrade(outdated: Outdated, *, keep_backup: bool, force: bool) -> list[Step[
             work = [SaveState(name), *work]
             keep_backup = False
         end = EndUpgrade(entries[name])
-        steps.append(Maintain(name, work, [end], UPGRADE_LABEL, force=force, retry=retry))
+        steps.append(
+            Maintain(name, work, [end], UPGRADE_LABEL, force=force, tolerant=force, retry=retry)
+        )
     return rolling.plan(cluster, steps, [AwaitHealthy("swarm")])
 
 

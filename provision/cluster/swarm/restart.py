@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict
+from functools import partial
 
 from provision.access import units
 from provision.access.swarm import Member, answering_manager, members
@@ -25,6 +26,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import (
     Fate,
     fates,
+    moving_replicas,
     of_restart,
     require_manager,
     require_room,
@@ -34,9 +36,19 @@ from provision.cluster.swarm.after_restart import (
     AwaitedTask,
     bring_back,
     interrupted,
+    release_unneeded_pause,
     start_stopped_services,
 )
-from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
+from provision.cluster.swarm.container_gate import earlier_failures
+from provision.cluster.swarm.drain import (
+    DRAIN_TIMEOUT,
+    MOVE_HINT,
+    Slot,
+    look_at,
+    move_tasks,
+    wait_for_moves,
+)
+from provision.cluster.swarm.spreading import spread
 from provision.errors import MachineError, ProvisionError
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
 
@@ -60,7 +72,7 @@ def unlock_and_repair(operation: Operation) -> Sequence[Node]:
     unlocked = autolock.unlock(operation)
     for node in operation.view.managers:
         if autolock.has_lost_networks(operation.view, node):
-            with convert_no_answer(), out_of_service(operation, node):
+            with convert_no_answer(), out_of_service(operation, node, tolerant=True):
                 pass  # Bringing the node back repairs it.
     return unlocked
 
@@ -97,6 +109,7 @@ def out_of_service(
     label: str = "",
     wait: float = DRAIN_TIMEOUT,
     force: bool = True,
+    tolerant: bool = False,
     announced: Collection[Effect] = (),
 ) -> Iterator[None]:
     """Protect a node's tasks and containers while the block stops and starts its Engine.
@@ -108,6 +121,8 @@ def out_of_service(
         label: a swarm label to set on the node before it is drained. The caller removes it.
         wait: seconds to wait until tasks run on other nodes, and again until the others are back.
         force: accept that tasks stop because no other node can run them.
+        tolerant: continue even if tasks that have moved do not start. A repair needs this, because
+            the other nodes may have the same fault.
         announced: the effects that the user has already seen.
 
     Raises:
@@ -122,18 +137,45 @@ def out_of_service(
     for effect in of_restart(survey, [node.name]):
         if effect not in announced:
             operation.progress(str(effect))
-    with _explain_state(operation, node):
+    with _explain_state(operation, node), _others_in_service(operation, node, plan):
         try:
             if survey.nodes[node.name].engine == "running":
                 _record(operation, survey, node, manager, plan)
             if manager is not None:
-                _take_out(operation, survey, node, manager, plan, label, wait, force=force)
+                _take_out(
+                    operation,
+                    survey,
+                    node,
+                    manager,
+                    plan,
+                    label,
+                    wait,
+                    force=force,
+                    tolerant=tolerant,
+                )
             yield
         except (ProvisionError, NoAnswer):
             with suppress(ProvisionError, NoAnswer):
                 bring_back(operation, node, wait=wait, rejoin=REJOIN_AFTER_FAILURE)
             raise
         bring_back(operation, node, wait=wait)
+    spread(operation, node, moving_replicas(survey, node.name), wait)
+
+
+@contextmanager
+def _others_in_service(operation: Operation, node: Node, plan: Sequence[Fate]) -> Iterator[None]:
+    """If the node does not come back, keep other nodes paused only for the sake of data."""
+    held = [fate for fate in plan if fate.rivals]
+    # An earlier attempt may have paused them for tasks that this plan no longer has.
+    is_for_data = (
+        not held or any(fate.data for fate in held) or interrupted(operation.view, [node.name])
+    )
+    try:
+        yield
+    except (ProvisionError, NoAnswer):
+        if not is_for_data:
+            release_unneeded_pause(operation, node, held[0].task.node)
+        raise
 
 
 def finish_restart(operation: Operation, node: Node, wait: float) -> None:
@@ -203,7 +245,7 @@ def _record(
             fate.task.service_id,
             fate.task.slot,
             must_run=fate.task.is_running and "Job" not in fate.task.mode,
-            is_held=bool(fate.rivals),
+            is_held=bool(fate.rivals and fate.data),
         )
         for fate in staying
     ]
@@ -211,6 +253,8 @@ def _record(
         "node": own.swarm["NodeID"] if manager else "",
         "tasks": [asdict(task) for task in returning],
     }
+    if manager:
+        swarm["failures"] = earlier_failures(operation, node)
     operation.view.call(
         node, agent.begin, swarm, [fate.task.id for fate in staying], action="record its restart"
     )
@@ -226,6 +270,7 @@ def _take_out(
     wait: float,
     *,
     force: bool,
+    tolerant: bool,
 ) -> None:
     """Move the tasks that can move, and shut down the others.
 
@@ -239,30 +284,31 @@ def _take_out(
     moving = [f.task for f in plan if f.verb == "move" and f.task.is_running]
     moving = [task for task in moving if task.mode == "Replicated"]
 
-    def wait_for(slots: Sequence[Slot], *, until_empty: bool) -> None:
-        if reasons := wait_for_moves(
-            operation, manager, node, identity, slots, wait, until_empty=until_empty
-        ):
-            message = f"not all its tasks run on other nodes: {'; '.join(reasons)}"
-            if not force:
-                raise MachineError(message, host=node.name, hint="add --force to let them stop")
+    def require_moved(reasons: Sequence[str], *, is_required: bool = not tolerant) -> None:
+        message = f"not all its tasks run on other nodes: {'; '.join(reasons)}"
+        if reasons and is_required:
+            hint = MOVE_HINT if force else "add --force to let them stop"
+            raise MachineError(message, host=node.name, hint=hint)
+        if reasons:
             operation.progress(f"warning: {node.name}: {message}; continuing anyway")
 
-    if rivals := {rival for fate in plan for rival in fate.rivals}:
+    first = [fate.task for fate in plan if fate.goes_first]
+    rest = [task for task in moving if task not in first]
+    rivals = {rival for fate in plan for rival in fate.rivals}
+    if first or rivals:
         hold.change(operation, manager, identity, availability="pause", labels=labels)
-        # One replica of each service goes first, so that the service stays up.
-        first = {task.service: task for task in moving}.values()
-        for group in (list(first), [task for task in moving if task not in first]):
-            ids = {task.id for task in group}
-            if names := [c.name for c in survey.nodes[node.name].containers if c.task in ids]:
-                # If a container does not stop, the wait reports its task.
-                operation.view.run(node, "docker", "stop", "--", *names)
-                wait_for([Slot.of(task) for task in group], until_empty=False)
-        moving = []
+        require_moved(move_tasks(operation, survey, node, manager, first, wait))
+    if rivals:  # Nothing can move once they are paused.
+        require_moved(move_tasks(operation, survey, node, manager, rest, wait))
+        rest = []
         hold.pause(operation, manager, identity, rivals)
     hold.change(operation, manager, identity, availability="drain", labels=labels)
     operation.progress(f"note: {node.name}: drained")
-    wait_for([Slot.of(task) for task in moving], until_empty=True)
+    await_slots = partial(wait_for_moves, operation, manager, node, identity)
+    if rest:
+        require_moved(await_slots([Slot.of(task) for task in rest], wait, until_empty=False))
+    # A task that is slow to stop ends with its Engine.
+    require_moved(await_slots([], wait), is_required=not force)
 
 
 @contextmanager

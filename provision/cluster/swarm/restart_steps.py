@@ -33,7 +33,7 @@ class Maintain(Step[Operation]):
 
     Parameters:
         afterward: the steps once it is back.
-        label, wait, force: the same as for ``out_of_service``.
+        label, wait, force, tolerant: the same as for ``out_of_service``.
         retry: the command that continues an upgrade, for errors.
         later: the nodes that follow, for errors.
         repeats: whether the same command would do the work again on the nodes that are done.
@@ -48,6 +48,7 @@ class Maintain(Step[Operation]):
     retry: str = ""
     later: Sequence[str] = ()
     repeats: bool = False
+    tolerant: bool = False
 
     repairs = True
     restarts_docker = True
@@ -91,6 +92,7 @@ class Maintain(Step[Operation]):
             label=self.label,
             wait=self.wait,
             force=self.force,
+            tolerant=self.tolerant,
             announced=self.expected,
         ):
             for step in self.work:

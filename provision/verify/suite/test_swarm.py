@@ -5,7 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from provision.access.view import ClusterView
-from provision.verify.checks import addresses, network, network_agents, overlay, services, swarm
+from provision.verify.checks import (
+    addresses,
+    containers,
+    network,
+    network_agents,
+    overlay,
+    services,
+    swarm,
+)
 from provision.verify.checks.base import Check
 from provision.verify.checks.formation import not_formed
 from provision.verify.parallel import ParallelChecks
@@ -25,6 +33,7 @@ def cluster_checks(view: ClusterView) -> Sequence[Check]:
         *services.CHECKS,
         network.mtu,
         *overlay.CHECKS,
+        containers.containers,
     )
 
 

@@ -259,6 +259,10 @@ THREE_MANAGERS = {
 }
 
 ELSEWHERE = {
+    **dict.fromkeys(
+        ("docker.network", "docker.helpers", "docker.registry", "swarm.containers"),
+        "integration/faults/test_role_parts.py",
+    ),
     "consul.formed": "unit/verify/test_formation.py",
     "swarm.formed": "unit/verify/test_formation.py",
     "consul.versions": "unit/verify/test_versions.py",

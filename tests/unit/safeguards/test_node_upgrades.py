@@ -163,3 +163,50 @@ def test_a_volume_that_docker_would_delete_needs_approval_even_if_it_is_new(lab)
         assert "has changed since the plan" in lab.run("node upgrade --yes", 2)
     lab.refuse("node upgrade --yes", "--delete-volumes")
     lab.run("node upgrade --yes --delete-volumes")
+
+
+def test_a_node_without_working_containers_stays_drained_and_ends_each_attempt(lab):
+    outdate(lab, "libbroken")
+    for _ in range(2):
+        assert "lab-node-2 cannot start a container" in lab.run("node upgrade", 1)
+        assert availabilities(lab) == ["active", "drain", "active"]
+    assert [machine.read("updates") for machine in (lab[1], lab[3])] == ["libbroken"] * 2
+    lab.run("node activate 2")
+    assert availabilities(lab) == ["active"] * 3
+
+
+def test_a_fault_from_before_the_upgrade_is_only_a_warning(lab):
+    outdate(lab, "curl")
+    lab[2].write("container-faults", "outward")
+    assert "before its restart, lab-node-2 has containers that" in lab.run("node upgrade")
+
+
+def test_a_node_stays_unchanged_if_its_tasks_do_not_start_elsewhere(lab, monkeypatch):
+    lab.create_service("web")
+    lab[3].write("updates", "curl")
+    monkeypatch.setattr(lab.swarm, "_free", lambda service: [])
+    assert "0 of 1 replicas of web run elsewhere" in lab.run("node upgrade", 1)
+    assert (lab[3].read("updates"), availabilities(lab)) == ("curl", ["active"] * 3)
+
+
+def test_updates_that_are_left_out_are_named(lab):
+    lab[2].write("kept-back", "runc webapp")
+    output = lab.run("node upgrade")
+    assert "lab-node-2: runc; run `provision --cluster lab swarm upgrade`" in output
+    assert "lab-node-2: webapp; kept back" in output
+    assert "up to date" not in output
+
+
+@pytest.mark.parametrize("command", ["node upgrade", "node drain 2", "node replace 2 --yes"])
+def test_a_replica_runs_elsewhere_before_the_last_one_stops(unformed, command):
+    lab = unformed
+    lab.form(nodes=2)
+    lab.run("node pause 1")
+    lab.create_service("web", replicas=2)
+    lab.run("node activate 1")
+    outdate(lab, "curl")
+    places = []
+    with lab.at("'drain'", lambda: places.append({c.machine.name for c in lab.running("web")})):
+        assert "will be down" not in lab.run(command)
+    assert places
+    assert all(len(names) == 2 for names in places)

@@ -44,6 +44,18 @@
     group: root
     mode: "0755"
 
+# The role docker lets the name server of containers follow the bridge, whose address is not always the default.
+- name: Read the name server of containers, if it is on a bridge of Docker
+  ansible.builtin.command:
+    argv: [python3, -Ic, "{{ lookup('ansible.builtin.file', role_path ~ '/files/bridge_name_server.py') }}"]
+  register: consul_bridge
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  when:
+    - docker_checked is undefined and consul_dns_container_address == '172.17.0.1'
+    - "'172.17.0.1' in docker_dns | default(['172.17.0.1']) and 'dns' not in docker_daemon_options | default({})"
+
 # The configuration comes before the package, which otherwise listens on every address when it first starts.
 - name: Configure dnsmasq
   ansible.builtin.copy:
@@ -51,7 +63,9 @@
       # Written by role consul.
       bind-dynamic
       listen-address=127.0.0.1
-      listen-address={{ consul_dns_container_address }}
+      {% for address in [consul_dns_container_address, consul_bridge_address] | select | unique %}
+      listen-address={{ address }}
+      {% endfor %}
       resolv-file={{ '/run/systemd/resolve/resolv.conf' if consul_uses_resolved else '/etc/dnsmasq.upstream' }}
       {% for server in consul_resolved_servers if consul_uses_resolved %}
       server={{ server }}
@@ -63,6 +77,8 @@
     group: root
     mode: "0644"
   vars:
+    consul_bridge_address: >-
+      {{ (docker_checked.stdout | default('{}', true) | from_json).name_server | default(consul_bridge.stdout | default('')) }}
     # The name servers in the configuration of systemd-resolved, except the one that this role adds.
     consul_resolved_servers: >-
       {{ consul_resolved_config.stdout_lines | default([]) | select('match', 'DNS *=') | map('regex_replace', '^DNS *= *', '')
@@ -83,12 +99,23 @@
     cache_valid_time: "{{ omit if consul_dnsmasq_package.stdout is search('ok installed') else 3600 }}"
     lock_timeout: 600
 
+# It is the node's only name server, and its package does not restart it after a crash.
+- name: Let systemd restart dnsmasq
+  ansible.builtin.copy:
+    src: dnsmasq-restart.conf
+    dest: /etc/systemd/system/dnsmasq.service.d/
+    owner: root
+    group: root
+    mode: "0644"
+    directory_mode: "0755"
+
 - name: Start dnsmasq
   ansible.builtin.systemd_service:
     name: dnsmasq
     state: started
     enabled: true
-  when: not ansible_check_mode
+    daemon_reload: true
+  when: not ansible_check_mode or consul_dnsmasq_package.stdout is search('ok installed')
 
 - name: List what changed since dnsmasq started
   ansible.builtin.command: find /etc/dnsmasq.d /etc/dnsmasq.upstream -cnewer /run/dnsmasq/dnsmasq.pid
@@ -101,9 +128,7 @@
   ansible.builtin.systemd_service:
     name: dnsmasq
     state: restarted
-  when:
-    - consul_dnsmasq_newer.stdout | length > 0
-    - not ansible_check_mode
+  when: consul_dnsmasq_newer.stdout | length > 0
 
 - name: Create the folder for systemd-resolved
   ansible.builtin.file:

@@ -32,14 +32,15 @@
     owner: root
     group: root
     mode: "0644"
+  register: consul_services_unit
 
-- name: Start its service
+- name: Start register-services
   ansible.builtin.systemd_service:
     name: register-services
     state: started
     enabled: true
     daemon_reload: true
-  when: not ansible_check_mode
+  when: not ansible_check_mode or consul_services_unit is not changed
 
 - name: List what changed since its service started
   ansible.builtin.command: >-
@@ -57,4 +58,4 @@
     daemon_reload: true
   when:
     - consul_services_newer.stdout | length > 0
-    - not ansible_check_mode
+    - not ansible_check_mode or consul_services_unit is not changed

@@ -58,7 +58,9 @@ docker_tls_clients: ca.pem
 docker_tls_keep: false
 
 # Name servers for containers. Without any, they use the host's. With consul_dns, they use dnsmasq on the host.
-docker_dns: "{{ [consul_dns_container_address | default('172.17.0.1')] if consul_dns | default(false) | bool else [] }}"
+docker_dns: >-
+  {{ [consul_dns_container_address | default('172.17.0.1')]
+     if consul_dns | default(false) | bool and consul_enabled | default(true) | bool else [] }}
 
 # Legacy cluster store for overlay networks without a swarm, such as consul://127.0.0.1:8500. It needs Docker 20.10 or
 # older, and does not work in swarm mode. Run playbooks/cluster-store.yml to set it up.

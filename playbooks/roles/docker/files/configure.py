@@ -9,6 +9,7 @@ Python 3.7 and only the standard library. A request has these keys:
     tls_port     0 without TLS
     swarm        whether the node is meant for a swarm
     has_cluster  whether the inventory has the variables of a cluster of provision
+    follows_bridge  whether the name server 172.17.0.1 stands for the address of Docker's bridge
 """
 
 import base64
@@ -18,6 +19,7 @@ import os
 import re
 import sys
 
+import bridge
 import conflicts
 import daemon_json
 import engine_unit
@@ -107,6 +109,7 @@ class Update:
 
     Attributes:
         texts: the new text of each file that changes, in a safe order; None removes it.
+        name_server: the address of the bridge, if containers ask dnsmasq there.
     """
 
     def __init__(self, request):
@@ -115,8 +118,12 @@ class Update:
         self.node = node = Node(wanted)
         files = {_free_name(node, path): text for path, text in request["files"].items()}
         port = int(request["tls_port"])
-        self.request = {**request, "wanted": wanted, "files": files, "tls_port": port}
         flags = {key: value for key, value, _ in node.flags or ()}
+        self.name_server = ""
+        if request.get("follows_bridge") and bridge.DEFAULT_ADDRESS in wanted.get("dns", ()):
+            self.name_server = bridge.address({**node.own, **flags, **request["options"]})
+            wanted = bridge.with_name_server(wanted, self.name_server)
+        self.request = {**request, "wanted": wanted, "files": files, "tls_port": port}
         self.merged, self.edits = daemon_json.merge(node.own, wanted, request["options"], flags)
         self.settings = daemon_json.differences(node.settings, self.merged)
         # Certificates stay if none are requested: another machine may have installed them.
@@ -151,6 +158,7 @@ def check(request):
         "is_recorded": node.record == update.record(),
         "is_original": _is_original(node),
         "is_running": bool(engine_unit.pid()),
+        "name_server": update.name_server,
         "new_port": update.request["tls_port"] if opens_port else 0,
     }
 

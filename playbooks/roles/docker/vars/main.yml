@@ -102,6 +102,7 @@ docker_modules:
   - [daemon_json, "{{ lookup('ansible.builtin.file', role_path ~ '/files/daemon_json.py') }}"]
   - [node_files, "{{ lookup('ansible.builtin.file', role_path ~ '/files/node_files.py') }}"]
   - [engine_unit, "{{ lookup('ansible.builtin.file', role_path ~ '/files/engine_unit.py') }}"]
+  - [bridge, "{{ lookup('ansible.builtin.file', role_path ~ '/files/bridge.py') }}"]
   - [conflicts, "{{ lookup('ansible.builtin.file', role_path ~ '/files/conflicts.py') }}"]
   - [configure, "{{ lookup('ansible.builtin.file', role_path ~ '/files/configure.py') }}"]
 
@@ -110,6 +111,7 @@ docker_request:
   wanted: "{{ lookup('ansible.builtin.template', docker_templates ~ '/daemon.json.j2') }}"
   options: "{{ docker_daemon_options }}"
   tls_port: "{{ docker_tls_port if docker_tls | bool else 0 }}"
+  follows_bridge: "{{ consul_dns | default(false) | bool and 'dns' not in docker_daemon_options }}"
   has_cluster: "{{ cluster_no_proxy is defined }}"
   swarm: "{{ group_names | intersect(['swarm_managers', 'swarm_workers']) | length > 0 and not docker_cluster_store }}"
   files: >-

@@ -15,7 +15,7 @@ _SECTIONS = ("owner", "system", "network", "docker", "consul")
 
 def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
     """Return the requested parts by name. ``requests`` has the settings of each."""
-    from provision.agent.cluster import deliberate, health, reboots
+    from provision.agent.cluster import container_network, deliberate, features, health, reboots
     from provision.agent.cluster.survey import engine, programs, stored
 
     answer: Dict[str, Any] = {"host_name": socket.gethostname()}
@@ -32,6 +32,9 @@ def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
         "reboot": lambda request: reboots.reason(),
         "units": lambda request: deliberate.units(request["names"]),
         "holds": lambda request: deliberate.held_packages(),
+        "unconfigured": lambda request: deliberate.unconfigured_packages(),
+        "container_network": lambda request: container_network.read(),
+        "features": lambda request: features.read(),
     }
     for name, request in requests.items():
         if name in _SECTIONS:

@@ -45,5 +45,6 @@ def _summary(task: Mapping[str, Any], spec: Mapping[str, Any]) -> Dict[str, Any]
         "cpus": reserved.get("NanoCPUs", 0),
         "memory": reserved.get("MemoryBytes", 0),
         "restart": policy.get("Condition") or "any",
+        "delay": policy.get("Delay", 0) / 1e9,
         "max_attempts": policy.get("MaxAttempts", 0),
     }

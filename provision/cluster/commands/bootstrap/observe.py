@@ -17,7 +17,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.drain import look_at
 from provision.errors import Unreachable, UsageError
-from provision.verify.checks import network_agents
+from provision.verify.checks import containers, network_agents
 from provision.verify.checks.formation import is_consul_unformed
 
 
@@ -37,7 +37,11 @@ def observe(
     if "swarm" in parts:
         unfinished = bool(interrupted(view))
         restarting = [node.name for node, s in swarms.items() if s.get("LocalNodeState") == "error"]
+    forwarding_faults: list[Finding] = []
     if "swarm" in parts and working:
+        repairable = containers.NoForwarding | containers.LostRules
+        findings = containers.network.findings(view)
+        forwarding_faults = [finding for finding in findings if isinstance(finding, repairable)]
         drained = [
             n.name for n in declaration.nodes if declaration.resolve(n).availability == "drain"
         ]
@@ -47,6 +51,7 @@ def observe(
             # A real run gives agents time to find each other, and announces a restart only then.
             cut_off = network_agents.gossip.findings(view)
             restarting += [f.node for f in cut_off if f.repair and (f.is_final or check)]
+    affects_services = restarting or draining or forwarding_faults
     return Snapshot(
         {node.name: state for node, state in states.items()},
         is_new=bool(view.servers) and all(states[n].consul.is_unused for n in view.servers),
@@ -55,7 +60,8 @@ def observe(
         has_unfinished_restart=unfinished,
         restarting=restarting,
         draining=draining,
-        survey=look_at(operation, declaration.names) if restarting or draining else Survey(),
+        survey=look_at(operation, declaration.names) if affects_services else Survey(),
+        forwarding_faults=forwarding_faults,
     )
 
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from provision.access.snapshot import NodeState
+from provision.access.view import Finding
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap import steps
 from provision.cluster.commands.bootstrap.forming import Attempt
@@ -15,6 +16,7 @@ from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.effects import of_removal
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import of_restart
+from provision.verify.checks.containers import LostRules
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +29,7 @@ class Snapshot:
         restarting: the nodes whose Docker runs, but needs a restart.
         draining: the nodes that are declared as drained, and are not yet.
         survey: what runs on these nodes.
+        forwarding_faults: the nodes that lack IP forwarding, or Docker's firewall rules.
     """
 
     states: Mapping[str, NodeState]
@@ -37,6 +40,7 @@ class Snapshot:
     restarting: Sequence[str] = ()
     draining: Sequence[str] = ()
     survey: Survey = field(default_factory=Survey)
+    forwarding_faults: Sequence[Finding] = ()
 
     def swarm_state(self, name: str) -> str | None:
         """Return a node's ``LocalNodeState``, such as ``inactive``, ``active`` or ``error``."""
@@ -120,6 +124,10 @@ def _complete_swarm(
     yield steps.CopyImages(attempt)
     if declaration.has_consul and "consul" not in parts:
         yield steps.JoinConsul(attempt)
+    if faults := snapshot.forwarding_faults:
+        without_rules = [fault.node for fault in faults if isinstance(fault, LostRules)]
+        expected = of_restart(snapshot.survey, without_rules)
+        yield steps.RepairForwarding(attempt, faults, expected=expected)
     cut_off = [name for name in snapshot.restarting if snapshot.swarm_state(name) != "error"]
     yield steps.ResumeServices(attempt, expected=of_restart(snapshot.survey, cut_off))
 

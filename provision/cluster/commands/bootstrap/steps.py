@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import ClassVar
 
+from provision.access.view import Finding
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap import forming
@@ -187,6 +188,20 @@ class JoinConsul(BootstrapStep):
     def apply(self, operation: Operation) -> None:
         with operation.output.phase("Consul", list_changes=self.attempt.check) as output:
             forming.join_consul(operation, self.attempt, output)
+
+
+@dataclass(frozen=True, slots=True)
+class RepairForwarding(BootstrapStep):
+    faults: Sequence[Finding]
+
+    def describe(self) -> str:
+        return "let containers reach other machines again"
+
+    def details(self) -> Sequence[str]:
+        return [f"to repair: {fault.statement}" for fault in self.faults if self.attempt.check]
+
+    def apply(self, operation: Operation) -> None:
+        overlay_repair.repair_forwarding(operation, self.faults)
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ from provision.cluster.steps.operation import PRECHECK_TIMEOUT, all_checks
 from provision.cluster.steps.playbooks import run_playbooks
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.restart import fates
+from provision.cluster.survey.restart import departures
 from provision.cluster.swarm.drain import Slot
 from provision.terminal import clean
 from provision.verify.checks.base import Check
@@ -77,7 +77,7 @@ def data_tasks(survey: Survey) -> dict[tuple[str, str], str]:
     return {
         (str(Slot.of(fate.task)), name): clean(", ".join(fate.data))
         for name in survey.nodes
-        for fate in fates(survey, name)
+        for fate in departures(survey, name)
         if fate.rivals
     }
 

@@ -9,6 +9,7 @@ from typing import Any
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import inventory_plan
 from provision.cluster.commands.up.changes import Plan, with_changes
+from provision.cluster.commands.up.pending_repairs import pending_repairs
 from provision.cluster.commands.up.snapshot import Snapshot
 from provision.cluster.inventories.merged import encrypted_names
 from provision.cluster.inventories.source import LostInventory
@@ -56,6 +57,7 @@ def with_dry_run(snapshot: Snapshot, sessions: Sessions) -> Plan:
         # Skip Consul on an imported cluster: it lacks the server keys that the playbook copies.
         parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
         changes += playbook_changes(cluster, sessions, nodes, parts, "update")
+        changes += pending_repairs(cluster, sessions)
     changes += [*_switches(cluster, result.new), *differences]
     result = with_changes(result, changes, snapshot.survey)
     if store.imported.exists():  # An export omits the inventory that its nodes follow.

@@ -127,7 +127,7 @@ def test_the_plan_names_every_task_and_running_container() -> None:
         "will restart: service agent on n1 (it is a global service)",
         "will restart: service db on n1 (stays with data)",
         "will stop: service once on n1 (its restart condition is 'none')",
-        "will move: service web on n1",
+        "will move: service web on n1 (it will be down while its only replica moves)",
         "will restart: container plain on n1",
         "will be deleted: container scratch on n1 (it was started with --rm)",
     ]
@@ -182,3 +182,28 @@ def test_a_drain_does_not_wait_for_the_next_run_of_a_periodic_service(name, wait
     slots = [Slot(name, service["ID"], 1)]
     reasons, _ = pending_moves(view_of(service, tasks), NODE, drained, slots, True)
     assert bool(reasons) == waits
+
+
+@pytest.mark.parametrize(
+    ("places", "settings", "others", "verb", "outage", "first"),
+    [
+        ("ab", {}, "b", "move", "", 0),
+        ("aaaa", {}, "b", "move", "", 2),
+        ("a", {}, "b", "move", "only replica", 0),
+        ("aa", {}, "", "restart", "until the node is back", 0),
+        ("aa", {"restart": "on-failure"}, "b", "move", "restart policy", 0),
+        ("aa", {"delay": 3600}, "b", "move", "restart policy", 0),
+        ("ab", {"restart": "on-failure"}, "b", "restart", "", 0),
+        ("ab", {"restart": "on-failure"}, "bc", "move", "", 0),
+    ],
+)
+def test_a_service_keeps_a_replica_or_is_said_to_be_down(
+    places, settings, others, verb, outage, first
+):
+    tasks = [
+        replace(WEB, id=f"t{n}", slot=n, node=node, **settings) for n, node in enumerate(places, 1)
+    ]
+    plan = fates(survey(*tasks, others=list(map(row, others))), "n1")
+    assert {fate.verb for fate in plan} == {verb}
+    assert outage in plan[0].outage if outage else not plan[0].outage
+    assert sum(fate.goes_first for fate in plan) == first

@@ -1,0 +1,129 @@
+"""Read what containers need from their node's network. This starts no container."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+from contextlib import suppress
+from typing import Any, Dict, List, Mapping, Optional
+
+from provision.agent.facts import network
+from provision.agent.facts.sources import read_text
+
+IP_FORWARD = "/proc/sys/net/ipv4/ip_forward"
+DNSMASQ_CONFIG = "/etc/dnsmasq.d/consul"
+
+_DAEMON_JSON = "/etc/docker/daemon.json"
+_RECORD = "/var/lib/provision/docker/record.json"
+
+
+def read() -> Dict[str, Any]:
+    """Return the fields of ``provision.access.snapshot.ContainerNetwork``."""
+    if not _command_line():  # Docker sets all of this up when it starts.
+        return {}
+    settings = daemon_settings()
+    server = name_server(settings)
+    is_forwarding = read_text(IP_FORWARD).strip() != "0"
+    return {
+        "lacks_forwarding": is_on(settings, "ip-forward") and not is_forwarding,
+        "lost_rules": lost_rules(settings) if is_on(settings, "iptables") else "",
+        "absent_name_server": "" if not server or is_own_address(server) else server,
+        "lost_name_servers": _lost_name_servers(settings),
+        "lost_upstream_file": _lost_upstream_file() if server else "",
+    }
+
+
+def daemon_settings() -> Dict[str, Any]:
+    """Return daemon.json, with the options ``--NAME=VALUE`` of the running Engine."""
+    settings = _document(_DAEMON_JSON)
+    for word in _command_line():
+        name, equals, value = word.lstrip("-").partition("=")
+        if equals and name != "dns":
+            settings[name] = value
+    return settings
+
+
+def is_on(settings: Mapping[str, Any], name: str) -> bool:
+    """Return a switch of Docker that is on by default."""
+    return str(settings.get(name)).lower() not in ("false", "0")
+
+
+def name_server(settings: Mapping[str, Any]) -> str:
+    """Return the first name server of containers if it is the role's dnsmasq, or else ""."""
+    addresses = re.findall(r"(?m)^listen-address=(.+)$", read_text(DNSMASQ_CONFIG))
+    first = (settings.get("dns") or [""])[0]
+    return str(first) if first in addresses else ""
+
+
+def is_own_address(address: str) -> bool:
+    return address in [own.text for own in network.addresses()]
+
+
+def lost_rules(settings: Mapping[str, Any]) -> str:
+    """Return which of Docker's firewall rules are missing. Return "" if that is unknown."""
+    if settings.get("firewall-backend") == "nftables":
+        tables = _output("nft", "list", "tables")
+        is_lost = tables is not None and "docker-bridges" not in tables
+        return "the table docker-bridges is missing" if is_lost else ""
+    translation, filters = _rules("nat"), _rules("filter")
+    if translation is None or filters is None:
+        return ""
+    if not re.search(r"(?m)^-A .* -j DOCKER$", translation):
+        return "the table nat does not lead to the chain DOCKER"
+    needs_masquerading = is_on(settings, "ip-masq") and os.path.exists("/sys/class/net/docker0")
+    if needs_masquerading and not re.search(r"-j (MASQUERADE|SNAT)", translation):
+        return "the table nat does not masquerade containers"
+    if "-N DOCKER\n" not in filters:
+        return "the table filter has no chain DOCKER"
+    if "-P FORWARD DROP" in filters and not re.search(r"-j (DOCKER|ACCEPT)", _forward(filters)):
+        return "the chain FORWARD drops all packets"
+    return ""
+
+
+def may_connect_outward(settings: Mapping[str, Any]) -> bool:
+    """Return whether containers are meant to reach other machines, as far as Docker decides it."""
+    if not all(is_on(settings, name) for name in ("iptables", "ip-forward", "ip-masq")):
+        return False
+    # This chain is where Docker leaves room for the owner's limits.
+    return not re.search(r"(?m)^-A DOCKER-USER .*-j (?!RETURN|ACCEPT)", _rules("filter") or "")
+
+
+def _forward(filters: str) -> str:
+    return "\n".join(re.findall(r"(?m)^-A FORWARD .*", filters))
+
+
+def _lost_name_servers(settings: Mapping[str, Any]) -> List[str]:
+    """Return the role's name servers if daemon.json no longer has any."""
+    edits = [] if settings.get("dns") else _document(_RECORD).get("edits", [])
+    return [edit["item"] for edit in edits if edit["path"] == ["dns"] and "item" in edit]
+
+
+def _lost_upstream_file() -> str:
+    paths = re.findall(r"(?m)^resolv-file=(.+)$", read_text(DNSMASQ_CONFIG))
+    return next((path for path in paths if not os.path.exists(path)), "")
+
+
+def _command_line() -> List[str]:
+    pid = read_text("/var/run/docker.pid").strip()
+    words = read_text(f"/proc/{pid}/cmdline").split("\0") if pid else [""]
+    return words if words[0].endswith("dockerd") else []
+
+
+def _rules(table: str) -> Optional[str]:
+    return _output("iptables", "--wait", "--table", table, "--list-rules")
+
+
+def _output(*argv: str) -> Optional[str]:
+    environment = dict(os.environ, PATH=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
+    with suppress(OSError, subprocess.SubprocessError):
+        ended = subprocess.run(argv, capture_output=True, env=environment, timeout=10, check=True)
+        return ended.stdout.decode(errors="replace")
+    return None
+
+
+def _document(path: str) -> Dict[str, Any]:
+    with suppress(ValueError, TypeError):
+        return dict(json.loads(read_text(path).lstrip("\ufeff")))
+    return {}

@@ -1,0 +1,61 @@
+"""Keep a node out of service until containers work there as well as before its restart."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+
+from provision.access.view import NoAnswer, Node
+from provision.agent.cluster import trial_container as trial
+from provision.cluster.steps.operation import Operation
+from provision.errors import MachineError
+from provision.verify.checks.containers import findings_of, try_container
+from provision.waiting import attempts
+
+_TIMEOUT = 20.0
+"""Seconds for which a node may still be starting its name server or loading its firewall."""
+
+
+def earlier_failures(operation: Operation, node: Node) -> list[str]:
+    """Return what fails before a restart. It does not stop the command, which may be its repair."""
+    failures = _failures(operation, node)
+    if failures:
+        for finding in findings_of(operation.view, node, failures):
+            operation.progress(f"warning: before its restart, {finding.statement}")
+    return list(failures)
+
+
+def require_containers(
+    operation: Operation, node: Node, earlier: Collection[str], *, hint: str
+) -> None:
+    """Raise MachineError if the test container fails in a new way."""
+    if trial.IMAGE in earlier or trial.START in earlier:  # There is nothing to compare with.
+        return
+    for _ in attempts(_TIMEOUT, 2):
+        failures = _failures(operation, node)
+        if reason := failures.pop(trial.IMAGE, ""):
+            operation.progress(f"warning: {node.name} has run no test container, because {reason}")
+        new = {key: reason for key, reason in failures.items() if key not in earlier}
+        if not new:
+            return
+    findings = findings_of(operation.view, node, new)
+    raise MachineError(
+        "a test container does not work:" + "".join(f"\n  {f}" for f in findings),
+        host=node.name,
+        hint=hint,
+    )
+
+
+def _failures(operation: Operation, node: Node) -> dict[str, str]:
+    try:
+        failures = try_container(operation.view, node)
+        if trial.IMAGE in failures:
+            with suppress(MachineError):  # The next attempt reports the missing image.
+                operation.reporting_to(lambda name, line: None, ()).play(
+                    "verify", limit=[node.name]
+                )
+            failures = try_container(operation.view, node)
+    except NoAnswer as error:
+        return {trial.START: error.finding.reason}
+    failures.pop(trial.CONSUL, None)  # Consul may not have started yet, and has its own checks.
+    return failures
