@@ -38,7 +38,8 @@ def changed_rules(change):
     return Fault(f"iptables-save >/root/rules; {change}", "iptables-restore </root/rules")
 
 
-_UNITS = """consul.service dnsmasq.service register-services.service containerd.service docker.socket
+_UNITS = """consul.service dnsmasq.service register-services.service containerd.service
+docker.socket
 prometheus.service prometheus-node-exporter.service metrics-gate.service certificate-expiry.timer
 provision-swarm-metrics.timer provision-ports.service"""
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from provision.access.findings import Finding
 from provision.access.snapshot import NodeState
-from provision.access.view import Finding
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap import steps
 from provision.cluster.commands.bootstrap.forming import Attempt
