@@ -306,6 +306,12 @@ def parse_compose(text: str, file: str) -> Any:
     return _parse(make_loader, text, file, lambda loader: loader.get_single_data())
 
 
+class OwnTemplate(str):
+    """A template from provision's code, which ``dump_data`` writes as a template."""
+
+    __slots__ = ()
+
+
 class _DataDumper(yaml.SafeDumper):
     pass
 
@@ -316,6 +322,7 @@ def _represent_text(dumper: _DataDumper, value: str) -> yaml.ScalarNode:
 
 
 _DataDumper.add_representer(str, _represent_text)
+_DataDumper.add_representer(OwnTemplate, lambda dumper, text: dumper.represent_str(str(text)))
 _BoundedLoader.add_constructor("!unsafe", _Base.construct_scalar)
 
 

@@ -39,6 +39,10 @@ class ConsulTokens:
         """Return the token with which a node's agent registers that node."""
         return self._token(f"agent {node}")
 
+    def registration(self, node: str) -> str:
+        """Return the token with which playbooks register services and checks on a node."""
+        return self._token(f"registration {node}")
+
     def _token(self, purpose: str) -> str:
         digest = hashlib.sha256(f"{self.seed} {purpose}".encode()).hexdigest()
         return str(uuid.uuid5(_NAMESPACE, digest))

@@ -211,16 +211,38 @@ class Cluster:
         from provision.cluster.model.inventory_file import renew_connections
 
         renew_connections(inventory, self.endpoints, self.store.known_hosts)
+        if self.has_consul:
+            self._add_consul_tokens(inventory)
         if self.declaration.inventory_machines:
             inventory.confined_to = {
                 name: target(name, endpoint, self.store.known_hosts)
                 for name, endpoint in self.endpoints.items()
             }
 
+    def _add_consul_tokens(self, inventory: Inventory) -> None:
+        from provision.cluster.model.inventory_file import CONSUL_TOKENS
+        from provision.inventory.consul import ClusterConsul, ConsulNode
+        from provision.located import trust
+
+        for name, template in CONSUL_TOKENS.items():  # An earlier release did not write them.
+            inventory.groups["all"].vars.setdefault(name, trust(str(template)))
+        try:
+            tokens = self.consul
+        except DataError:  # Playbooks can also read secrets that the user has encrypted.
+            return
+        if tokens is None or not tokens.seed:
+            return
+        nodes = {}
+        for name, endpoint in self.endpoints.items():
+            login = target(name, endpoint, self.store.known_hosts)
+            addresses = {(endpoint.address, endpoint.port), (login.address, login.port or 22)}
+            nodes[name] = ConsulNode(addresses, tokens.registration(name))
+        inventory.consul = ClusterConsul(tokens.operator, nodes)
+
     def save(self) -> None:
         """Write the state and the files that are generated from it, such as the inventory."""
         # This imports PyYAML, which takes 30 ms and is not needed to read a cluster.
-        from provision.cluster.model.inventory_file import inventory_text
+        from provision.cluster.model.inventory_file import CONSUL_TOKENS, inventory_text
 
         specs = {spec.name: spec for spec in self.declaration.specs()}
         if self.has_consul:
@@ -251,7 +273,7 @@ class Cluster:
                 self.nodes,
                 self.endpoints,
                 self.store.known_hosts,
-                variables={} if self.has_consul else {"consul_enabled": False},
+                variables=CONSUL_TOKENS if self.has_consul else {"consul_enabled": False},
                 labels={node.name: node.labels for node in self.declaration.nodes if node.labels},
                 switches={} if autolock is None else {"swarm_autolock": autolock},
                 connections={node.name: node.connection for node in self.declaration.nodes},

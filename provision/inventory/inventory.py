@@ -17,6 +17,7 @@ from provision.inventory.variable_files import VariableFolder
 from provision.inventory.vault import Vault
 
 if TYPE_CHECKING:
+    from provision.inventory.consul import ClusterConsul
     from provision.transport.target import Target
 
 VarsPlugins = Callable[[Path, Host | Group], list[tuple[str, Mapping[str, Any]]]]
@@ -37,6 +38,7 @@ class Inventory:
         hosts: the hosts by name, in the order of the sources.
         groups: the groups by name, including ``all`` and ``ungrouped``.
         confined_to: the only machines to which playbooks connect, by name; None for any.
+        consul: the tokens of the cluster's Consul; None without a cluster, or without ACLs.
     """
 
     @deprecation.keywords(store="data")
@@ -53,6 +55,7 @@ class Inventory:
         self.groups: dict[str, Group] = data.groups
         self.vault = vault
         self.confined_to: Mapping[str, Target] | None = None
+        self.consul: ClusterConsul | None = None
         self._source_folders = [VariableFolder(folder, vault) for folder in folders]
         self._playbook_folders: list[VariableFolder] = []
         self._matcher = Matcher(self.hosts, self.groups)

@@ -11,6 +11,7 @@ from typing import Any
 
 from provision.errors import InventoryError, Location, ProvisionError
 from provision.inventory import Host, Inventory, refresh_inventory
+from provision.inventory.consul import ClusterConsul
 from provision.inventory.sources import STRICT_HINT
 from provision.inventory.variable_files import read_yaml
 from provision.playbook.catalog import Catalog
@@ -96,6 +97,9 @@ class RunState:
         self.contents = Contents(options.vault)
         self.batches = Batches()
         self.secrets = RunSecrets()
+        self.consul: ClusterConsul | None = getattr(inventory, "consul", None)
+        if self.consul is not None:
+            self.secrets.add(self.consul.tokens)
         self.start_at = options.start_at_task
         self.confirm_task = options.step
         self.loaded: dict[Any, Any] = {}

@@ -174,6 +174,7 @@ def of_consul(data: str, node: Dict[str, Any], error: str = "") -> List[File]:
     data = glob.escape(data)
     files = [
         *(File(f"/etc/consul.d/{name}.hcl", is_text, "role") for name in ("consul", "join")),
+        File("/etc/consul.d/00-provision-token.hcl", is_text, "role"),
         File("/etc/systemd/system/consul.service", _is_unit, "role"),
         *(File(f"/etc/consul.d/tls/{name}.pem", is_pem, "role") for name in ("ca", "cert", "key")),
         File(data + "/node-id", is_id, content=lambda: _node_id(data, node["raft"])),

@@ -134,12 +134,29 @@ class Consul:
         # Consul answers with a redirect, and does nothing, if it would rewrite the path.
         if answer.status >= 300:
             reason = text.strip() or responses.get(answer.status, "")
+            if answer.status == 403:
+                reason += self._token_hint(path, reason)
             raise ConsulError(
                 f"Consul at {self._address}: {method} {path}: {answer.status} {reason}",
                 answer.status,
             )
         index = answer.getheader("X-Consul-Index")
         return Answer(_decoded(text), int(index) if index else None)
+
+    def _token_hint(self, path: str, reason: str) -> str:
+        is_about_acls = path.startswith("/acl/")
+        if "ACL not found" in reason and not is_about_acls:
+            return "; the token is unknown: `provision bootstrap consul` creates a cluster's tokens"
+        if "Permission denied" not in reason or path == "/acl/bootstrap":
+            return ""
+        if is_about_acls:
+            return (
+                "; set `token` to one that may manage ACLs, such as that of "
+                "`provision consul env --management`"
+            )
+        if self._token:
+            return "; the task's token does not allow this"
+        return "; set `token`, for a cluster's own Consul to the variable cluster_consul_token"
 
     def _connect(self) -> HTTPConnection:
         from http.client import HTTPConnection, HTTPSConnection

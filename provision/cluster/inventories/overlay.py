@@ -30,6 +30,7 @@ def add_settings(inventory: Inventory, of_cluster: Inventory) -> None:
         return [*layers, ("the cluster", settings)]
 
     inventory.change_layers(with_settings)
+    inventory.consul = of_cluster.consul
 
 
 def _is_of_cluster(name: str, layers: Layers) -> bool:

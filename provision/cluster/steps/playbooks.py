@@ -91,6 +91,8 @@ def run_playbooks(
         for name in names
     ]
     inventory = cluster.inventory()
+    if not roles:  # The shipped roles hide their tokens, so their events need no search for them.
+        inventory.consul = None
     options = RunOptions(
         check=check,
         extra_vars={**_controller_files(inventory), **cluster.variables, **(variables or {})},

@@ -20,7 +20,7 @@ from provision.runner.keywords import render_bool, render_number
 from provision.runner.outcome import Outcome
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import Arguments, PlayState
-from provision.runner.task import conditions
+from provision.runner.task import conditions, consul_token
 from provision.runner.task.arguments import environment_of, prepare_arguments
 from provision.runner.variables.layers import Layers
 from provision.runner.variables.magic import HostVars
@@ -112,6 +112,8 @@ class TaskPreparation:
             context.env = environment_of(
                 settings, scope, self._templar, warn, skip_facts=gathers_facts
             )
+        if self.spec.name in consul_token.MODULES and not isinstance(self.spec, ForeignSpec):
+            consul_token.add_token(context, self.spec.name)
         if task.async_ is not None:
             context.timeout = self.number("async", task.async_, 0.0, scope) or None
         elif settings.timeout is not None:

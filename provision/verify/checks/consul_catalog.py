@@ -15,7 +15,7 @@ from typing import Any
 from provision.access.repairs import BOOTSTRAP_CONSUL
 from provision.access.view import NO_CONSUL_LEADER, ClusterView, Finding, NoAnswer, Node
 from provision.agent import probe
-from provision.verify.checks import consul, deliberate
+from provision.verify.checks import consul, consul_definitions, deliberate
 from provision.verify.checks import consul_api as api
 from provision.verify.checks.base import check
 from provision.waiting import attempts
@@ -137,7 +137,10 @@ def catalog(view: ClusterView) -> Iterator[Finding]:
         for mismatch in read_mismatches(view, server):
             yield Finding(mismatch.node, mismatch.problem)
 
-    yield from consul.try_servers(view, ask)
+    findings = list(consul.try_servers(view, ask))
+    yield from findings
+    if view.consul and not findings:  # A wrong entry keeps services out too.
+        yield from view.for_each(view.nodes, lambda node: consul_definitions.blocked(view, node))
 
 
 @check(
@@ -155,7 +158,7 @@ def _registration(view: ClusterView, node: Node) -> Iterator[Finding]:
     if causes := deliberate.out_of_dns(view, node):
         yield from (finding for finding in causes if not finding.is_deliberate)
         return
-    name = f"provision-probe-{secrets.token_hex(8)}"
+    name = consul_definitions.PROBE_PREFIX + secrets.token_hex(8)
     # If this process is killed, the check expires and the agent removes the service.
     expiry = {"TTL": "1m", "Status": "passing", "DeregisterCriticalServiceAfter": "1m"}
     service = {"Name": name, "Check": expiry}

@@ -21,6 +21,7 @@ from provision.verify.suite.support import (
 )
 
 CONFIG_DIRECTORY = "/etc/consul.d"
+PROXY = "provision-consul-proxy"
 
 
 def test_service_runs_and_starts_at_boot(host: Any, cluster: ClusterView) -> None:
@@ -29,14 +30,27 @@ def test_service_runs_and_starts_at_boot(host: Any, cluster: ClusterView) -> Non
 
 def test_http_api_is_on_loopback_only(host: Any) -> None:
     addresses = listening(host, 8500)
+    if proxy_address := _proxy_address(host):
+        problem = f"does not offer Consul to its containers at {proxy_address}:8500"
+        fail_if(proxy_address not in addresses, host, problem, repair=BOOTSTRAP_CONSUL)
+        problem = f"does not start {PROXY} at boot"
+        fail_if(not host.service(PROXY).is_enabled, host, problem, repair=BOOTSTRAP_CONSUL)
+        addresses.remove(proxy_address)
     fail_if(not addresses, host, "does not serve Consul's HTTP API", repair=BOOTSTRAP)
     problem = f"serves Consul's HTTP API on {', '.join(addresses)} instead of only 127.0.0.1"
     fail_if(addresses != ["127.0.0.1"], host, problem, repair=BOOTSTRAP_CONSUL)
 
 
+def _proxy_address(host: Any) -> str:
+    """Return the address at which containers reach the agent, or "" without that setting."""
+    unit = f"/etc/systemd/system/{PROXY}.service"
+    return str(host.run(f"sed -n 's/^ExecStart=.* //p' {unit}").stdout).strip()
+
+
 def test_secrets_are_private(host: Any) -> None:
     find_secrets = f"grep -lrE 'encrypt|PRIVATE KEY' {CONFIG_DIRECTORY}"
-    files = host.check_output(f"{find_secrets} | xargs -r -I% find % -perm /o=rwx").strip()
+    find_token = f"find {CONFIG_DIRECTORY} -name 00-provision-token.hcl"
+    files = host.check_output(f"({find_secrets}; {find_token}) | xargs -r -I% find % -perm /o=rwx").strip()
     problem = "lets all its users read Consul's secrets"
     fail_if(
         bool(files),

@@ -53,13 +53,14 @@ def value(name: str, **more: Any) -> Any:
     return templar.render(trust(f"{{{{ {name} }}}}"), templar.scope(trust(variables(**more))))
 
 
-def rendered(version: str, stage: int, node: str = "n1") -> str:
+def rendered(version: str, stage: int, node: str = "n1", **more: Any) -> str:
     templar = Templar()
     node_variables = variables(
         consul_installed_version=version,
         consul_stage=stage,
         inventory_hostname=node,
         consul_statsd_address="127.0.0.1:8125",
+        **more,
     )
     scope = templar.scope(trust(node_variables))
     return "".join(
@@ -371,3 +372,28 @@ def test_the_deprecated_source_mirror_installs_a_release(
     }
     run = run_tasks(tmp_path, dedent(tasks), {}, settings, check=False)
     assert run.messages("n1")[-1] == ["release", version, "https://m"]
+
+
+@pytest.mark.parametrize(
+    ("version", "node", "extra", "timeouts"),
+    [
+        ("2.0.3", "n1", "", []),
+        ("2.0.4", "n4", "", []),
+        ("2.0.4", "n1", "", ["0s"]),
+        ("2.1.0", "n1", "# rpc_handshake_timeout", ["0s"]),
+        ("2.0.4", "n1", "limits = { rpc_rate = 9 }", ["0s"]),
+        ("2.0.4", "n1", 'limits { rpc_handshake_timeout = "30s" }', ["30s"]),
+    ],
+)
+def test_servers_that_close_idle_streams_get_no_timeout_unless_the_user_has_one(
+    version: str, node: str, extra: str, timeouts: list[str]
+) -> None:
+    text = rendered(version, 3, node, consul_extra_config=extra)
+    assert re.findall(r'rpc_handshake_timeout = "(\w+)"', text) == timeouts
+    assert text.count("limits") == len(timeouts)
+    assert ("rpc_rate = 9 }" in text) == ("rpc_rate" in extra)
+
+
+def test_the_role_derives_and_keeps_the_registration_tokens() -> None:
+    assert value("consul_definitions_token") == TOKENS.registration("n1")
+    assert "registration n4" in value("consul_token_names")

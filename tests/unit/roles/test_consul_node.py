@@ -192,3 +192,22 @@ def test_an_original_is_never_overwritten(node: SimpleNamespace) -> None:
     copies = sorted(node.service.ORIGINALS.rglob("consul.hcl*"))
     assert [copy.read_text() for copy in copies] == ["first", "second"]
     assert all(copy.stat().st_mode & 0o077 == 0 for copy in copies)
+
+
+def test_the_token_for_files_needs_no_restart(node: SimpleNamespace) -> None:
+    node.agent.STARTED.touch()
+    assert not node.service.prepare({}, "", check=False)["outdated"]
+    (node.agent.CONFIG_DIRECTORY / "00-provision-token.hcl").write_text("acl {}")
+    assert not node.service.prepare({}, "", check=False)["outdated"]
+
+
+def test_only_registration_tokens_are_renewed(node: SimpleNamespace) -> None:
+    old, users, new = (letter * 36 for letter in "abc")
+    node.service.describe = {old: "provision: registration n1 (1234)", users: "shop"}.get
+    (node.root / "checks" / "state").mkdir(parents=True)
+    files = [node.root / "checks" / token for token in (old, users)]
+    for file in files:
+        file.write_text(f'{{"Token":"{file.name}"}}')
+    assert node.service.renew_registrations(str(node.root), new) == {"changed": True}
+    assert [json.loads(file.read_text())["Token"] for file in files] == [new, users]
+    assert node.service.renew_registrations(str(node.root), new) == {"changed": False}

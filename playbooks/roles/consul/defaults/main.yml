@@ -84,6 +84,10 @@ consul_services: "{{ monitoring | default(false) | bool }}"
 # role docker reads it too.
 consul_dns: false
 
+# Let containers on bridge and overlay networks reach their node's agent, at port 8500 of consul_dns_container_address.
+# It stays on until you set it to false.
+consul_containers: "{{ consul_proxy_unit.stat.exists | default(false) }}"
+
 # Address of Docker's bridge, at which containers resolve names.
 consul_dns_container_address: 172.17.0.1
 

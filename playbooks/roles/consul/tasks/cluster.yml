@@ -59,6 +59,18 @@
       ansible.builtin.include_tasks: services.yml
       when: consul_services | bool and not consul_is_kept
 
+    - name: Look for the proxy for containers
+      ansible.builtin.stat:
+        path: /etc/systemd/system/provision-consul-proxy.service
+        get_checksum: false
+        get_mime: false
+        get_attributes: false
+      register: consul_proxy_unit
+
+    - name: Set up or remove the proxy for containers
+      ansible.builtin.include_tasks: containers.yml
+      when: (consul_containers | bool or consul_proxy_unit.stat.exists) and not consul_is_kept
+
     - name: Delete unused tokens
       ansible.builtin.import_tasks: prune.yml
       when:

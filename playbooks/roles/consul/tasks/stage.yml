@@ -52,6 +52,24 @@
       # It contains the gossip key and tokens.
       diff: false
 
+    # Consul reads this file first, so the same setting in any other file wins. A reload is enough for it.
+    - name: Write the token for services and checks in files
+      ansible.builtin.copy:
+        content: |
+          # Written by role consul.
+          acl {
+            tokens {
+              config_file_service_registration = "{{ consul_definitions_token }}"
+            }
+          }
+        dest: /etc/consul.d/00-provision-token.hcl
+        owner: root
+        group: consul
+        mode: "0640"
+      diff: false
+      no_log: true
+      when: consul_has_token_file
+
 - name: List the cluster's servers for Consul
   ansible.builtin.template:
     src: "{{ consul_templates }}/consul-join.hcl.j2"
@@ -103,6 +121,19 @@
          or (consul_prepared.stdout | from_json).started and (consul_copied_authority is changed or consul_copied_pair is changed) }}
     consul_has_failed: false
 
+# After a rotation, the agent could no longer update the services and checks that modules have registered.
+- name: Renew the token of stored services and checks
+  ansible.builtin.command:
+    argv: "{{ consul_node_command }}"
+    stdin: "{{ consul_node_input | to_json }}"
+  vars:
+    consul_call: service.renew_registrations
+    consul_arguments: {data_dir: "{{ consul_found.data_dir or consul_data_dir }}", token: "{{ consul_definitions_token }}"}
+  register: consul_renewed
+  changed_when: consul_renewed.rc == 0 and (consul_renewed.stdout | from_json).changed
+  no_log: true
+  when: consul_needs_restart | bool and consul_stages == [3] and not ansible_check_mode
+
 # The leader restarts last, so that there is only one election.
 - name: Restart outdated agents, one at a time
   ansible.builtin.include_tasks: restart.yml
@@ -115,6 +146,20 @@
 - name: Put the previous configuration back
   ansible.builtin.include_tasks: roll_back.yml
   when: consul_failed_hosts | length > 0
+
+# Unlike a handler, the comparison survives an interrupted run.
+- name: Let the agent read the token for files
+  ansible.builtin.shell: |
+    set -e
+    for stamp in /run/consul/started /run/provision-consul/reloaded; do
+      if [ "$stamp" -nt /etc/consul.d/00-provision-token.hcl ]; then exit 0; fi
+    done
+    systemctl reload consul.service
+    touch /run/provision-consul/reloaded
+    echo reloaded
+  register: consul_reload
+  changed_when: consul_reload.stdout | length > 0
+  when: consul_has_token_file and not consul_is_kept and not ansible_check_mode
 
 - name: Wait until the cluster is healthy
   ansible.builtin.import_tasks: health.yml

@@ -141,6 +141,24 @@
       register: consul_created_tokens
       changed_when: true
 
+    # A check without a service belongs to the node, so this token also has the agent's permissions.
+    - name: Create the missing tokens for services and checks of playbooks
+      ansible.builtin.uri:
+        url: http://127.0.0.1:8500/v1/acl/token
+        method: PUT
+        headers: {X-Consul-Token: "{{ consul_authority_token }}"}
+        body_format: json
+        body:
+          Description: "{{ consul_token_description }}"
+          SecretID: "{{ (consul_acl_seed ~ ' registration ' ~ item) | hash('sha256') | to_uuid }}"
+          NodeIdentities: "{{ [{'NodeName': item, 'Datacenter': consul_datacenter}] if item is match(consul_identity_pattern) else [] }}"
+          Policies: "{{ [{'Name': 'provision-registration'}] + ([] if item is match(consul_identity_pattern) else [{'Name': consul_agent_policy}]) }}"
+      loop: "{{ consul_nodes }}"
+      vars:
+        consul_token_description: "provision: registration {{ item }} ({{ consul_seed_id }})"
+      when: consul_token_description not in consul_token_list.json | map(attribute='Description')
+      changed_when: true
+
 # A new server starts before its token exists. It fails to register, and would retry only after half a minute.
 # Setting the token again makes it retry at once.
 - name: Let the servers use their new tokens

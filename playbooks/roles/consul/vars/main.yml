@@ -102,6 +102,9 @@ consul_is_kept: "{{ consul_joining is defined and inventory_hostname not in cons
 # Where a node keeps its certificates.
 consul_tls_directory: /etc/consul.d/tls
 
+# Older agents register the services in their files with the token for anonymous requests.
+consul_has_token_file: "{{ consul_stage | int >= 2 and consul_installed_version is version('1.15', '>=') }}"
+
 # The port opens only when servers verify all incoming connections.
 consul_serves_https: "{{ consul_is_server and consul_stage | int >= 3 }}"
 
@@ -123,6 +126,7 @@ consul_leader_host: "{{ inventory_hostname }}"
 # created. docs/reference/consul-agents.md lists the tokens. Roles monitoring and docker derive their own.
 consul_management_token: "{{ (consul_acl_seed ~ ' management') | hash('sha256') | to_uuid }}"
 consul_agent_token: "{{ (consul_acl_seed ~ ' agent ' ~ inventory_hostname) | hash('sha256') | to_uuid }}"
+consul_definitions_token: "{{ (consul_acl_seed ~ ' registration ' ~ inventory_hostname) | hash('sha256') | to_uuid }}"
 consul_dns_token: "{{ (consul_acl_seed ~ ' dns') | hash('sha256') | to_uuid }}"
 consul_services_token: "{{ (consul_acl_seed ~ ' services') | hash('sha256') | to_uuid }}"
 
@@ -136,11 +140,12 @@ consul_headers:
 # Identifies the seed in the descriptions of tokens, without revealing it.
 consul_seed_id: "{{ ((consul_acl_seed ~ ' seed') | hash('sha256'))[:8] }}"
 
-# Each of these tokens has the policy of the same name. In addition, each node has a token "agent NODE".
+# Each of these tokens has the policy of the same name. In addition, each node has the tokens "agent NODE" and
+# "registration NODE".
 consul_policy_tokens: >-
   {{ ['management', 'operator', 'dns', 'services', 'monitoring']
      + (['cluster-store'] if docker_cluster_store | default('') else []) }}
-consul_token_names: "{{ consul_policy_tokens + consul_nodes | map('regex_replace', '^', 'agent ') | list }}"
+consul_token_names: "{{ consul_policy_tokens + ['agent', 'registration'] | product(consul_nodes) | map('join', ' ') | list }}"
 
 consul_policies:
   dns: |
@@ -150,6 +155,10 @@ consul_policies:
   services: |
     service_prefix "" { policy = "write" }
     node_prefix "" { policy = "read" }
+  registration: |
+    agent_prefix "" { policy = "read" }
+    node_prefix "" { policy = "read" }
+    service_prefix "" { policy = "write" }
   cluster-store: |
     key_prefix "docker/" { policy = "write" }
     session_prefix "" { policy = "write" }

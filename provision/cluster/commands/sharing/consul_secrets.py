@@ -30,6 +30,7 @@ _SETTINGS = {
 }
 _DEFAULTS = {"consul_datacenter": consul_tls.DATACENTER, "consul_data_dir": "/var/lib/consul"}
 _SWITCHES = {
+    "consul_containers": "/etc/systemd/system/provision-consul-proxy.service",
     "consul_dns": "/etc/dnsmasq.d/consul",
     "consul_services": "/etc/systemd/system/register-services.service",
 }

@@ -6,7 +6,7 @@ import json
 import os
 import re
 import tempfile
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import agent
@@ -26,6 +26,9 @@ _OWN_FILES = (
     UNIT,
     *(CONFIG_DIRECTORY / "tls" / name for name in ("ca.pem", "cert.pem", "key.pem")),
 )
+_TOKEN_FILE = CONFIG_DIRECTORY / "00-provision-token.hcl"
+"""The role reloads the agent when this file changes."""
+
 _PROGRAMS = (Path("/usr/local/bin/consul"), Path("/usr/bin/consul"))
 
 # These settings matter only while an agent joins, or until the first election.
@@ -62,6 +65,7 @@ def validate(new_files: dict[Path, str], data_dir: str) -> str:
     """Return why the agent must not start with these files and all others of its folder, or ""."""
     texts = {path: agent.read(path) for path in agent.config_files(CONFIG_DIRECTORY)}
     texts.update(new_files)
+    texts.pop(_TOKEN_FILE, None)  # If it is damaged, the role is about to replace it.
     with tempfile.TemporaryDirectory(dir="/run") as folder:
         for path, text in texts.items():
             if text and path.parent == CONFIG_DIRECTORY:
@@ -103,6 +107,36 @@ def roll_back(has_failed: bool) -> dict:
             else "The previous configuration is back, but Consul does not start with it either."
         )
     return {"changed": is_restored, "report": f"{outcome} The journal says:\n{lines}".lstrip()}
+
+
+def renew_registrations(data_dir: str, token: str) -> dict:
+    """Replace earlier registration tokens in the files that the agent reads when it starts."""
+    paths = [*Path(data_dir).glob("services/*"), *Path(data_dir).glob("checks/*")]
+    is_outdated = {token: False}
+    is_changed = False
+    for name, file in capture(filter(Path.is_file, paths)).items():
+        stored = re.search(r'"Token":"([0-9a-f-]{36})"', (file or {}).get("text", ""))
+        if not stored:
+            continue
+        old_token = stored.group(1)
+        if old_token not in is_outdated:
+            is_outdated[old_token] = describe(old_token).startswith("provision: registration ")
+        if is_outdated[old_token]:
+            write(Path(name), file["text"].replace(old_token, token), file["owner"], file["mode"])
+            is_changed = True
+    return {"changed": is_changed}
+
+
+def describe(token: str) -> str:
+    """Return a token's description, or "" if the agent does not tell it."""
+    from http.client import HTTPConnection, HTTPException  # Few calls need this slow import.
+
+    try:
+        with closing(HTTPConnection("127.0.0.1", 8500, timeout=30)) as connection:
+            connection.request("GET", "/v1/acl/token/self", headers={"X-Consul-Token": token})
+            return json.load(connection.getresponse()).get("Description", "")
+    except (OSError, HTTPException, ValueError):
+        return ""
 
 
 def keep_originals(paths: list[str]) -> dict:
@@ -231,7 +265,8 @@ def _is_newer(paths, time: int) -> bool:
 
 
 def _loaded_files() -> list[Path]:
-    return [UNIT, *(p for p in CONFIG_DIRECTORY.rglob("*") if p.is_file() and p != JOIN)]
+    files = (path for path in CONFIG_DIRECTORY.rglob("*") if path.is_file())
+    return [UNIT, *(path for path in files if path not in (JOIN, _TOKEN_FILE))]
 
 
 def _settings(new_files: dict[Path, str]) -> dict[str, str]:

@@ -1,0 +1,31 @@
+"""What the inventory of a cluster knows about its Consul, beyond the reach of variables."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True, slots=True)
+class ConsulNode:
+    """A node that runs an agent of the cluster's Consul.
+
+    Parameters:
+        ssh_addresses: the hosts and ports at which a connection leads to this node.
+        registration_token: allows registering services, and checks of this node.
+    """
+
+    ssh_addresses: Collection[tuple[str, int]]
+    registration_token: str = field(repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterConsul:
+    """The tokens that playbooks may use, and the nodes by name."""
+
+    operator_token: str = field(repr=False)
+    nodes: Mapping[str, ConsulNode]
+
+    @property
+    def tokens(self) -> list[str]:
+        return [self.operator_token, *(node.registration_token for node in self.nodes.values())]

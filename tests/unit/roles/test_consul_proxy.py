@@ -1,0 +1,30 @@
+"""The proxy for containers serves only clients on its own node."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from tests.unit.roles.test_consul import ROLE
+
+
+@pytest.fixture
+def proxy() -> dict[str, Any]:
+    names: dict[str, Any] = {"__name__": "proxy"}
+    exec((ROLE / "files" / "consul-proxy").read_text(), names)
+    names["bridge_addresses"] = lambda: {"172.17.0.1"}
+    names["serve"] = lambda address: pytest.fail(f"listens on {address}")
+    return names
+
+
+def test_the_route_to_a_client_decides_whether_it_is_served(proxy: dict[str, Any]) -> None:
+    routes = {"172.17.0.2": "172.17.0.1", "10.0.0.1": "10.0.0.1", "10.0.0.2": "10.0.0.1"}
+    proxy["own_address_toward"] = routes.get
+    assert list(filter(proxy["is_on_this_node"], routes)) == ["172.17.0.2", "10.0.0.1"]
+
+
+@pytest.mark.parametrize("address", ["0.0.0.0", "10.0.0.1"])
+def test_the_proxy_listens_only_on_a_bridge(proxy: dict[str, Any], address: str) -> None:
+    with pytest.raises(SystemExit, match="consul_dns_container_address"):
+        proxy["main"](address)
