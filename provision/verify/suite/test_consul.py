@@ -50,7 +50,9 @@ def _proxy_address(host: Any) -> str:
 def test_secrets_are_private(host: Any) -> None:
     find_secrets = f"grep -lrE 'encrypt|PRIVATE KEY' {CONFIG_DIRECTORY}"
     find_token = f"find {CONFIG_DIRECTORY} -name 00-provision-token.hcl"
-    files = host.check_output(f"({find_secrets}; {find_token}) | xargs -r -I% find % -perm /o=rwx").strip()
+    files = host.check_output(
+        f"({find_secrets}; {find_token}) | xargs -r -I% find % -perm /o=rwx"
+    ).strip()
     problem = "lets all its users read Consul's secrets"
     fail_if(
         bool(files),

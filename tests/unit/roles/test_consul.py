@@ -332,6 +332,7 @@ def test_each_node_has_its_own_token_and_each_seed_its_own_id() -> None:
         "services",
         "monitoring",
         *(f"agent n{n}" for n in (1, 2, 3, 4)),
+        *(f"registration n{n}" for n in (1, 2, 3, 4)),
     ]
     assert value("consul_seed_id") != value("consul_seed_id", consul_acl_seed="b" * 43 + "=")
 

@@ -17,7 +17,7 @@ import pytest
 from tests.integration.cluster.conftest import CommandLine, eventually
 from tests.integration.cluster.consul.conftest import open_cluster
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(900)]
 
 GUIDE = (Path(__file__).parents[4] / "docs" / "consul.md").read_text()
 PROXY = "http://172.17.0.1:8500/v1"
@@ -149,7 +149,9 @@ def test_the_proxy_is_repaired_and_removed_without_other_restarts(pair: CommandL
     pair.run("bootstrap", "consul")
     pair.verify("-k", "loopback or secrets")
     assert "proxy" not in pair.run("plan", expect=None).stdout
-    wrong = pair.run("bootstrap", "consul", "-e", "consul_dns_container_address=127.0.0.2", expect=None)
+    wrong = pair.run(
+        "bootstrap", "consul", "-e", "consul_dns_container_address=127.0.0.2", expect=None
+    )
     assert "No bridge of Docker" in wrong.stdout + wrong.stderr
     pair.run("bootstrap", "consul", "-e", "consul_containers=false")
     assert pair.on(2, "ss -Hltn sport = :8500").count("LISTEN") == 1
