@@ -74,6 +74,7 @@ def test_every_dependency_is_locked_with_hashes(lock: str, extras: tuple[str, ..
 MAY_CREATE_TEMPLATES = {
     "cli/run.py",  # arguments of the module
     "cli/variables.py",  # -e
+    "cluster/cluster.py",  # constants
     "cluster/inventories/merged.py",  # a constant
     "cluster/inventories/rehearsal.py",  # a constant
     "cluster/inventories/secrets.py",  # a constant that cannot be decrypted
