@@ -93,8 +93,11 @@ def add_clusters_settings(
 
     Without the cluster's certificates and settings, these roles would undo what `up` has done.
     Other playbooks get the inventory as it is, because their roles may use the same names.
+    Only their Consul modules get the cluster's tokens.
     """
-    if not any(_uses_shipped_role(play) for playbook in playbooks for play in playbook.plays):
+    plays = [play for playbook in playbooks for play in playbook.plays]
+    uses_roles = any(map(_uses_shipped_role, plays))
+    if not uses_roles and not any(map(_uses_consul, plays)):
         return
     if cluster := _following_cluster(options, inventory.sources):
         from provision.cluster.inventories import overlay
@@ -103,12 +106,22 @@ def add_clusters_settings(
         given.vault = given.vault or inventory.vault
         if cluster.store.imported.exists():
             cluster.declaration = _with_projects_inventories(cluster)
+        if not uses_roles:
+            inventory.consul = cluster.inventory().consul
+            return
         if missing := sorted(cluster.endpoints.keys() - inventory.hosts.keys()):
             options.warn(
                 f"the inventory lacks {', '.join(missing)}; add `--cluster {cluster.name}` and "
                 "omit -i, so that the shipped roles know all nodes"
             )
         overlay.add_settings(inventory, cluster.inventory())
+
+
+def _uses_consul(play: Play) -> bool:
+    from provision.playbook.model import walk
+    from provision.runner.task.consul_token import MODULES
+
+    return any(task.action in MODULES for section in play.sections for task in walk(section))
 
 
 def _uses_shipped_role(play: Play) -> bool:

@@ -14,11 +14,16 @@ FILES = {
         "/etc/provision/services.token",
         "/etc/systemd/system/register-services.service",
     ],
+    "proxy": [
+        "/usr/local/sbin/provision-consul-proxy",
+        "/etc/systemd/system/provision-consul-proxy.service",
+    ],
     "exporters": ["/usr/local/sbin/metrics-gate", "/usr/local/sbin/certificate-expiry"],
 }
 UNITS = {
     "resolver": ["dnsmasq.service"],
     "registrar": ["register-services.service"],
+    "proxy": ["provision-consul-proxy.service"],
     "exporters": [
         "prometheus-node-exporter.service",
         "metrics-gate.service",

@@ -37,6 +37,7 @@ REGISTRAR = Feature(
     "Consul's catalog does not follow the swarm",
     repairs.BOOTSTRAP,
 )
+PROXY = Feature("proxy", ("consul_containers",), "containers lose Consul", repairs.BOOTSTRAP)
 _MONITORING = repairs.provision("monitoring install", to="install the monitoring again")
 EXPORTERS = Feature("exporters", ("monitoring",), "metrics are missing", _MONITORING)
 
@@ -45,12 +46,13 @@ REGISTRY_FILES = ("ca.crt", "client.cert", "client.key")
 
 @check(
     "docker.helpers",
-    "the name server and the registration of services run on the nodes that have them",
+    "the name server, the registrar and Consul's proxy run on the nodes that have them",
     repair=repairs.READ_LOGS,
 )
 def helpers(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> list[Finding]:
-        return [*faults(view, node, RESOLVER), *faults(view, node, REGISTRAR)]
+        features = (RESOLVER, REGISTRAR, PROXY)
+        return [finding for feature in features for finding in faults(view, node, feature)]
 
     yield from view.for_each(view.nodes, check_node)
 

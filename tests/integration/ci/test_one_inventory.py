@@ -146,6 +146,14 @@ def test_the_servers_do_not_drift(repository):
     assert "not compared" in repository.drift(0)
 
 
+def test_consul_modules_get_their_token_with_the_inventory_in_ansible_cfg(repository):
+    task = "{community.general.consul_kv: {key: color, value: blue}}"
+    repository.write("key.yml", f"[{{hosts: db, tasks: [{task}]}}]")
+    assert repository.run("provision play key.yml; provision consul kv get color").endswith(
+        "blue\n"
+    )
+
+
 def test_the_role_keeps_the_tls_port_from_a_workspace_without_the_cluster(repository):
     assert "would lose its TLS port" in repository.run("provision play site.yml", 2, "stranger")
 

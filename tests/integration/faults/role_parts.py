@@ -41,7 +41,7 @@ def changed_rules(change):
 _UNITS = """consul.service dnsmasq.service register-services.service containerd.service
 docker.socket
 prometheus.service prometheus-node-exporter.service metrics-gate.service certificate-expiry.timer
-provision-swarm-metrics.timer provision-ports.service"""
+provision-swarm-metrics.timer provision-ports.service provision-consul-proxy.service"""
 
 _FILES_BY_READER = {
     "docker.socket docker": f"""/etc/docker/daemon.json /etc/docker/tls/ca.pem
@@ -63,6 +63,8 @@ _FILES_BY_READER = {
     "provision-swarm-metrics": f"""/usr/local/sbin/swarm-metrics
         /usr/local/lib/provision/service_state.py
         {SYSTEMD}/provision-swarm-metrics.service {SYSTEMD}/provision-swarm-metrics.timer""",
+    "provision-consul-proxy": f"""/usr/local/sbin/provision-consul-proxy
+        {SYSTEMD}/provision-consul-proxy.service""",
     "provision-ports": RULES,
     "": """/etc/docker/certs.d/*/ca.crt /etc/docker/certs.d/*/client.cert
         /etc/docker/certs.d/*/client.key /usr/sbin/runc""",
@@ -95,6 +97,7 @@ NOT_BROKEN = {
     "only with systemd-resolved, which containers do not ask": """systemd-resolved.service
         /etc/systemd/resolved.conf.d/*""",
     "only on servers, where it orders the boot": f"{SYSTEMD}/docker.service.d/cluster-address.conf",
+    "only from Consul 1.15 on; test_use.py has a blocked service": "*/00-provision-token.hcl",
     "runs only when its timer fires": "certificate-expiry.service",
     "lets people log in": "*/.ssh/authorized_keys",
 }
@@ -113,6 +116,7 @@ SETTINGS = {
         consul_prometheus_retention consul_statsd_address consul_server_rejoin_age_max
         consul_log_level consul_extra_config""",
     "/etc/consul.d/tls/ca.pem": "consul_tls_files",
+    "provision-consul-proxy.service": "consul_containers",
     "consul.service": "consul_restart",
     "register-services.service": "consul_services",
     "/etc/dnsmasq.d/consul": "consul_dns consul_dns_container_address",

@@ -14,6 +14,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
 
 VARIABLES = {
     "consul_dns": True,
+    "consul_containers": True,
     "cluster_restrict_ports": True,
     "docker_environment": {"TZ": "UTC"},
     "docker_daemon_options": {"bip": "192.168.207.1/24"},
@@ -28,7 +29,8 @@ systemd-run -u upstream dnsmasq -k -C /dev/null -R -x /run/upstream.pid --bind-i
 # It serves its name only if it has done everything else.
 SERVICE = """
 ask() { nslookup -timeout=2 -type=a $1 | grep -q ^Name:; }
-until ask consul.service.consul. && ask outside.test. && nc -w 2 $FIRST 7946 -e true
+until ask consul.service.consul. && ask outside.test. && nc -w 2 $FIRST 7946 -e true &&
+    wget -qO- 192.168.207.1:8500/v1/status/leader
 do sleep 1; done
 echo $NAME >/data/index.html && exec busybox httpd -f -p 80 -h /data
 """

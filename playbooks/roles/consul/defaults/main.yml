@@ -88,7 +88,7 @@ consul_dns: false
 # It stays on until you set it to false.
 consul_containers: "{{ consul_proxy_unit.stat.exists | default(false) }}"
 
-# Address of Docker's bridge, at which containers resolve names.
+# Address of Docker's bridge, at which containers resolve names. The default follows a bridge with another address.
 consul_dns_container_address: 172.17.0.1
 
 # Restart all agents, one at a time, even if nothing has changed.

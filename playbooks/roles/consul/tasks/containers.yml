@@ -11,6 +11,14 @@
         mode: "0755"
       register: consul_proxy_program
 
+    - name: Read the address of Docker's bridge
+      ansible.builtin.command: ip -o -4 address show dev docker0
+      register: consul_docker0
+      changed_when: false
+      failed_when: false
+      check_mode: false
+      when: consul_dns_container_address == '172.17.0.1'
+
     - name: Create the proxy's service
       ansible.builtin.template:
         src: "{{ consul_templates }}/provision-consul-proxy.service.j2"

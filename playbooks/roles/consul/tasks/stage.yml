@@ -102,6 +102,24 @@
     - consul_stage | int >= 2
     - not ansible_check_mode
 
+- name: Create the missing tokens
+  ansible.builtin.uri:
+    url: http://127.0.0.1:8500/v1/acl/tokens
+    headers: "{{ consul_headers }}"
+  vars:
+    consul_wanted_descriptions: >-
+      {{ consul_token_names | map('regex_replace', '^(.+)$', 'provision: \1 (' ~ consul_seed_id ~ ')') | list }}
+  register: consul_listed_tokens
+  changed_when:
+    - consul_listed_tokens.status | default(0) == 200
+    - consul_wanted_descriptions is not subset(consul_listed_tokens.json | map(attribute='Description') | list)
+  failed_when: false
+  # A dry run skips the tasks above. This one only reports whether they would create a token.
+  check_mode: false
+  no_log: true
+  run_once: true
+  when: ansible_check_mode and consul_stages == [3] and consul_status.leader | length > 0
+
 # It would go on asking for its certificate with the old authority and token, until its start times out.
 - name: Stop a client that cannot finish its start
   ansible.builtin.shell: '[ "$(systemctl is-active consul.service)" != activating ] || systemctl stop consul.service'
