@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(900)]
 
 GUIDE = (Path(__file__).parents[4] / "docs" / "consul.md").read_text()
 PROXY = "http://172.17.0.1:8500/v1"
-PIDS = "pidof consul dockerd"
+PIDS = "systemctl show --property MainPID consul docker"
 
 
 @pytest.fixture(scope="module")
