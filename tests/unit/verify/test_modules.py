@@ -18,7 +18,9 @@ from provision.verify.run import verify
 NODE = Node("n1", "10.0.0.1", "manager", "server")
 SS = "ss --numeric --listening"
 SOCKETS = "Netid State Recv-Q Send-Q Local Peer\ntcp LISTEN 0 0 127.0.0.1:8500 0.0.0.0:*\n"
+PROXY_ADDRESS = "sed -n 's/^ExecStart=.* //p' /etc/systemd/system/provision-consul-proxy.service"
 HEALTHY = {
+    PROXY_ADDRESS: (2, ""),
     "systemctl is-active docker": (0, "active\n"),
     "systemctl is-active consul": (0, "active\n"),
     "systemctl show docker": (0, "UnitFileState=enabled\n"),
@@ -61,6 +63,7 @@ def test_the_checks_send_no_commands_to_choose_modules() -> None:
         ("stat -Lc %a /var/run/docker.sock", (0, "666\n"), "the socket has mode 666"),
         (SS, (0, SOCKETS + "tcp LISTEN 0 0 10.0.0.1:2375 *:*\n"), "port 2375 of 10.0.0.1"),
         (SS, (0, SOCKETS.replace("127.0.0.1", "[::]")), "HTTP API on :: instead of only"),
+        (PROXY_ADDRESS, (0, "172.17.0.1\n"), "does not offer Consul to its containers"),
         (SS, (0, SOCKETS.replace("8500", "22")), "does not serve Consul's HTTP API"),
     ],
 )
