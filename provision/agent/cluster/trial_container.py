@@ -7,6 +7,7 @@ the nodes nor the loss of another node counts against it.
 from __future__ import annotations
 
 import os
+import re
 import socket
 import time
 from contextlib import closing, suppress
@@ -19,7 +20,7 @@ from provision.agent.facts.sources import read_text
 from provision.agent.task import ModuleFailed
 
 IMAGE, START, VOLUME, NAMES = "image", "start", "volume", "names"
-RESOLVER, CONSUL, OUTWARD, PORT = "resolver", "consul", "outward", "port"
+RESOLVER, CONSUL, PROXY, OUTWARD, PORT = "resolver", "consul", "proxy", "outward", "port"
 """The keys of failures."""
 
 LABEL = "provision.trial"
@@ -36,7 +37,7 @@ _LIFETIME = 120
 
 # Each line of the result is the key of a failure. The container ends by itself after a kill.
 _SCRIPT = f"""
-name=$1 server=$2 peer=$3
+name=$1 server=$2 peer=$3 proxy=$4
 ask() {{ nslookup -timeout=3 -retry=3 "$@" 2>&1; }}
 echo "$name" >/tmp/index.html
 busybox httpd -p 8080 -h /tmp
@@ -53,6 +54,7 @@ busybox httpd -p 8080 -h /tmp
     fi
   fi
   [ -z "$peer" ] || nc -w 5 "$peer" {_PEER_PORT} -e true || echo {OUTWARD}
+  [ -z "$proxy" ] || nc -w 5 "$proxy" 8500 -e true || echo {PROXY}
   echo end
 }} >/tmp/result 2>/dev/null
 exec sleep {_LIFETIME}
@@ -81,7 +83,7 @@ def run(image: str, address: str, peers: List[str]) -> Dict[str, str]:
         address = "127.0.0.1"
 
     name = "provision-trial-" + os.urandom(4).hex()
-    definition = _definition(image, [name, server, peer], network, address)
+    definition = _definition(image, [name, server, peer, _proxy_address()], network, address)
     try:
         engine.post("/containers/create", definition, {"name": name})
         engine.post(f"/containers/{name}/start")
@@ -145,6 +147,13 @@ def _fetch(address: str, port: int) -> str:
         http.request("GET", "/")
         return http.getresponse().read(100).decode(errors="replace").strip()
     return ""
+
+
+def _proxy_address() -> str:
+    """Return the address at which the node offers Consul to its containers, or ""."""
+    unit = read_text("/etc/systemd/system/provision-consul-proxy.service")
+    addresses = re.findall(r"(?m)^ExecStart=\S+ ([\d.]+)$", unit)
+    return str(next(filter(container_network.is_own_address, addresses), ""))
 
 
 def _reachable_peer(peers: List[str]) -> str:

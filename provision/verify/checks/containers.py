@@ -29,6 +29,10 @@ _FAILURES = {
         "has containers whose name server does not know the names in Consul",
         "",
     ),
+    trial.PROXY: (
+        "has containers that cannot reach their Consul agent",
+        "let the node's firewall accept port 8500 from docker0 and docker_gwbridge",
+    ),
     trial.OUTWARD: (
         "has containers that cannot connect to another node",
         "let the node's firewall forward packets from docker0 and docker_gwbridge",
@@ -130,7 +134,9 @@ def findings_of(view: ClusterView, node: Node, failures: Mapping[str, str]) -> l
 
 
 def _cause(view: ClusterView, node: Node) -> Finding | None:
-    causes = [*_network_faults(view, node), *installed.faults(view, node, installed.RESOLVER)]
+    causes = list(_network_faults(view, node))
+    for feature in (installed.RESOLVER, installed.PROXY):
+        causes += installed.faults(view, node, feature)
     return next(iter(causes), None)
 
 

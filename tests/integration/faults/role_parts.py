@@ -77,6 +77,7 @@ FAULTS = {
     "the chain FORWARD": changed_rules("iptables -F FORWARD; iptables -P FORWARD DROP"),
     "forwarded packets": changed_rules("iptables -t mangle -I FORWARD -j DROP"),
     "port 53": changed_rules("iptables -I INPUT ! -i lo -p udp --dport 53 -j DROP"),
+    "port 8500": changed_rules("iptables -I INPUT ! -i lo -p tcp --dport 8500 -j DROP"),
     "/etc/resolv.conf": Fault(
         "cp /etc/resolv.conf /root/lost; cat /etc/dnsmasq.upstream >/etc/resolv.conf",
         "cat /root/lost >/etc/resolv.conf",

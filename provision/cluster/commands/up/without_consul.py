@@ -8,7 +8,7 @@ from provision.cluster.node_variables import declared_variables
 from provision.errors import UsageError
 from provision.transport.session import Sessions
 
-_DEPENDENT_SWITCHES = ("consul_dns", "consul_services")
+_DEPENDENT_SWITCHES = ("consul_containers", "consul_dns", "consul_services")
 
 _STOP_AGENTS = (
     "provision run all -b -m shell -a "
