@@ -386,3 +386,27 @@ def test_an_inventory_without_the_cluster_does_not_close_its_port(node):
     assert node.run("check", tls=False)["conflicts"] == []
     node.write({"/var/lib/provision/owner.json": {"cluster": "shop"}})
     assert "would lose its TLS port" in node.run("check", tls=False)["conflicts"][0]
+
+
+@pytest.mark.parametrize(
+    ("own", "options", "address"),
+    [
+        ({}, {}, "172.17.0.1"),
+        ({"bip": "10.9.0.1/24"}, {}, "10.9.0.1"),
+        ({"bip": "10.9.0.1/24"}, {"bip": "10.8.0.7/24"}, "10.8.0.7"),
+        ({}, {"default-address-pools": [{"base": "10.7.0.0/16", "size": 24}]}, "10.7.0.1"),
+    ],
+)
+def test_the_name_server_follows_the_bridge(node, own, options, address):
+    node.write({DAEMON_JSON: own})
+    request = {
+        "wanted": {"dns": ["172.17.0.1"], **options},
+        "options": options,
+        "files": {},
+        "tls_port": 0,
+        "swarm": False,
+        "follows_bridge": True,
+    }
+    node.run("write", request)
+    assert node.settings["dns"] == [address]
+    assert node.run("check", request)["name_server"] == address
