@@ -48,6 +48,8 @@ def begin(swarm: Mapping[str, Any], staying: List[str]) -> None:
     record["swarm"]["node"] = swarm["node"] or record["swarm"]["node"]
     if "failures" in swarm:  # A second attempt must not excuse what the first one has broken.
         record.setdefault("failures", swarm["failures"])
+    if swarm.get("moved"):
+        record["moved"] = sorted({*record.get("moved", ()), *swarm["moved"]})
     _extend(record["swarm"]["tasks"], swarm["tasks"], "service_id", "number")
     rows = engine.get("/containers/json")
     running = filter(None, (engine.find("/containers/" + row["Id"] + "/json") for row in rows))

@@ -87,12 +87,15 @@ def awaited_services(view: ClusterView, node: Node) -> set[str]:
 
 def bring_back(
     operation: Operation, node: Node, *, wait: float = DRAIN_TIMEOUT, rejoin: float = SETTLE_TIMEOUT
-) -> None:
+) -> list[str]:
     """Undo everything that a node's restart has changed. Without a record, do nothing.
 
     Parameters:
         wait: seconds to wait until the tasks run again.
         rejoin: seconds to wait until the node is back in its swarm.
+
+    Returns:
+        the services with several replicas that have left the node.
 
     Raises:
         MachineError: the node, a container or a task with local data does not come back.
@@ -100,7 +103,7 @@ def bring_back(
     """
     view = operation.view
     if not (record := view.call(node, agent.read, action=_FINISH)):
-        return
+        return []
     try:
         identity = str(record["swarm"]["node"])
         returning = [AwaitedTask(**task) for task in record["swarm"]["tasks"]]
@@ -141,6 +144,7 @@ def bring_back(
             host=node.name,
             hint="start them with `docker start` on the node, and run the same command again",
         )
+    return list(record.get("moved", ()))
 
 
 def _require_containers(operation: Operation, node: Node, earlier: Collection[str]) -> None:

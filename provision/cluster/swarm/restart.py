@@ -158,8 +158,8 @@ def out_of_service(
             with suppress(ProvisionError, NoAnswer):
                 bring_back(operation, node, wait=wait, rejoin=REJOIN_AFTER_FAILURE)
             raise
-        bring_back(operation, node, wait=wait)
-    spread(operation, node, moving_replicas(survey, node.name), wait)
+        moved = bring_back(operation, node, wait=wait)
+    spread(operation, node, moved, wait)
 
 
 @contextmanager
@@ -181,7 +181,8 @@ def _others_in_service(operation: Operation, node: Node, plan: Sequence[Fate]) -
 def finish_restart(operation: Operation, node: Node, wait: float) -> None:
     operation.progress(f"note: {node.name}: finishing the interrupted restart of Docker")
     with _explain_state(operation, node):
-        bring_back(operation, node, wait=wait)
+        moved = bring_back(operation, node, wait=wait)
+    spread(operation, node, moved, wait)
 
 
 def _look(operation: Operation, node: Node, wait: float) -> tuple[Survey, Node | None]:
@@ -255,6 +256,7 @@ def _record(
     }
     if manager:
         swarm["failures"] = earlier_failures(operation, node)
+        swarm["moved"] = sorted(moving_replicas(survey, node.name))
     operation.view.call(
         node, agent.begin, swarm, [fate.task.id for fate in staying], action="record its restart"
     )

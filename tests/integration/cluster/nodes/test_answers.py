@@ -127,6 +127,8 @@ def test_services_answer_throughout_each_rolling_command(cluster, nodes):
     output = cluster.keeps_answering(f"node replace {worker} --yes")
     assert len(cluster.places("api")) == 2
     assert ("all replicas of calm run on" in output) == (nodes == 2)
+    if nodes == 2:
+        cluster.keeps_answering("docker service update --force calm")
 
 
 def test_a_bad_update_reaches_one_node_and_status_waits_for_the_command(cluster):
@@ -149,8 +151,9 @@ def test_a_bad_update_reaches_one_node_and_status_waits_for_the_command(cluster)
     assert status()["at_work"] is None
 
     cluster.sh(2, f"{OFFER}offer lib 3 'mv /root/runc /usr/sbin/runc'")
-    cluster.keeps_answering("node upgrade 2 --yes")
+    cluster("node upgrade 2 --yes")
     cluster.wait_until_healthy()
+    assert len(cluster.places("api")) == 2
 
 
 def test_a_failing_package_script_is_quoted_and_status_names_the_package(cluster):
