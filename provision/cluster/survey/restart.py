@@ -102,15 +102,16 @@ def departures(survey: Survey, name: str, identity: str = "") -> list[Fate]:
 
 def _with_outages(plan: Sequence[Fate], schedule: Schedule) -> list[Fate]:
     """Mark the replicas that go first, and the services that are down nevertheless."""
-    moving = {fate.task.service for fate in plan if fate.verb == Verb.MOVE}
+    moving = {fate.task for fate in plan if fate.verb == Verb.MOVE}
     result = []
     for fate in plan:
         ready = replicas.running(schedule.tasks, fate.task.service)
         if fate.task not in ready or fate.data or fate.task.has_home or fate.verb == Verb.STOP:
             result.append(fate)
             continue
-        outage = replicas.outage(ready, can_move=fate.task.service in moving)
-        goes_first = fate.verb == Verb.MOVE and fate.task in replicas.first_half(ready)
+        movable = [task for task in ready if task in moving]
+        outage = replicas.outage(ready, movable)
+        goes_first = fate.task in replicas.first_half(ready, movable)
         result.append(replace(fate, outage=outage, goes_first=goes_first))
     return result
 

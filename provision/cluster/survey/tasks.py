@@ -25,6 +25,7 @@ class Task:
         max_per_node, max_attempts: 0 for no limit.
         has_home: whether it waits for its data. ``constraints`` are only those of the user.
         delay: seconds until Swarm replaces it after it has ended.
+        created: the time of its creation, in the format of RFC 3339.
     """
 
     id: str
@@ -43,6 +44,7 @@ class Task:
     max_attempts: int = 0
     has_home: bool = False
     delay: float = 0
+    created: str = ""
 
     @property
     def is_replaced_when_stopped(self) -> bool:
@@ -86,6 +88,7 @@ def _task(row: Mapping[str, Any]) -> Task:
         cpus=int(row["cpus"]),
         memory=int(row["memory"]),
         restart=str(row["restart"]),
+        created=str(row.get("created", "")),
         delay=float(row.get("delay", 0)),
         max_attempts=int(row["max_attempts"]),
     )

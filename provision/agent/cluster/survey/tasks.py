@@ -34,6 +34,7 @@ def _summary(task: Mapping[str, Any], spec: Mapping[str, Any]) -> Dict[str, Any]
         "mode": next(iter(spec.get("Mode") or {"Replicated": {}})),
         "slot": task.get("Slot", 0),
         "node": task["NodeID"],
+        "created": task.get("CreatedAt", ""),
         "running": task["Status"]["State"] == "running",
         "constraints": placement.get("Constraints") or [],
         "max_per_node": placement.get("MaxReplicas", 0),

@@ -161,7 +161,8 @@ def test_up_keeps_the_settings_the_data_and_the_swarm(
     result = cluster.run("up", *options(cluster, *servers))
     assert "its swarm with 1 service" in result.stdout + result.stderr
     states = c.run("docker service ps shop --format '{{.CurrentState}}'")
-    assert "Failed" not in states
+    # Swarm records the replicas that `up` has stopped, in order to spread them, as failures.
+    assert states.count("Failed") <= (result.stdout + result.stderr).count("moving shop.")
     assert "Shutdown" in states, "no node was drained"
     cluster.run("bootstrap")
 

@@ -22,12 +22,12 @@ pytestmark = [
 
 CONDITIONS = {"api": "any", "calm": "on-failure"}
 
-# A replica needs three seconds to start, and exits with 0 when it is stopped.
+# A replica starts slowly. Swarm takes a stopped `api` for failed, and `calm` for done.
 CREATE = """
 docker service create -q --name {name} --replicas 2 --restart-condition {condition} \
     --no-resolve-image --endpoint-mode dnsrr -p mode=host,target=80 --health-interval 2s \
     --health-cmd 'wget -qO- 127.0.0.1' --health-start-period 5m 127.0.0.1:9/box sh -c \
-    'trap "exit 0" TERM; sleep 3; echo {name} >/tmp/index.html; busybox httpd -h /tmp
+    'trap "exit {code}" TERM; sleep 3; echo {name} >/tmp/index.html; busybox httpd -h /tmp
     sleep 1d & wait'
 """
 
@@ -102,7 +102,7 @@ def cluster(tmp_path_factory):
         cluster(f"scp {cluster.node(1)}:/root/box.tar box.tar")
         cluster("image push box.tar")
         for name, condition in CONDITIONS.items():
-            cluster.sh(1, CREATE.format(name=name, condition=condition))
+            cluster.sh(1, CREATE.format(name=name, condition=condition, code=int(name == "api")))
         yield cluster
     finally:
         if cluster.state.exists():
@@ -123,6 +123,7 @@ def test_services_answer_throughout_each_rolling_command(cluster, nodes):
         assert output.count(": drained") == nodes
         assert (": runc; run `provision" in output) == (line == "node upgrade")
         assert [len(cluster.places(name)) for name in CONDITIONS] == [2, 2]
+    cluster("status")
     worker = max(cluster.places("api"))
     output = cluster.keeps_answering(f"node replace {worker} --yes")
     assert len(cluster.places("api")) == 2

@@ -207,3 +207,10 @@ def test_a_service_keeps_a_replica_or_is_said_to_be_down(
     assert {fate.verb for fate in plan} == {verb}
     assert outage in plan[0].outage if outage else not plan[0].outage
     assert sum(fate.goes_first for fate in plan) == first
+
+
+def test_the_newest_replica_that_has_room_goes_first():
+    tasks = [replace(WEB, id=f"t{n}", slot=n, created=f"202{n}") for n in (1, 2)]
+    assert [fate.goes_first for fate in fates(survey(*tasks), "n1")] == [False, True]
+    large = [replace(task, memory=6) for task in tasks]
+    assert [fate.goes_first for fate in fates(survey(*large), "n1")] == [True, False]
