@@ -77,7 +77,9 @@ def lost_rules(settings: Mapping[str, Any]) -> str:
         return "the table nat does not masquerade containers"
     if "-N DOCKER\n" not in filters:
         return "the table filter has no chain DOCKER"
-    if "-P FORWARD DROP" in filters and not re.search(r"-j (DOCKER|ACCEPT)", _forward(filters)):
+    # A new network brings back the jump to DOCKER-USER, which accepts nothing.
+    has_way_out = re.search(r"(?m)^-A FORWARD .*-j (DOCKER|DOCKER-FORWARD|ACCEPT)$", filters)
+    if "-P FORWARD DROP" in filters and not has_way_out:
         return "the chain FORWARD drops all packets"
     return ""
 
@@ -88,10 +90,6 @@ def may_connect_outward(settings: Mapping[str, Any]) -> bool:
         return False
     # This chain is where Docker leaves room for the owner's limits.
     return not re.search(r"(?m)^-A DOCKER-USER .*-j (?!RETURN|ACCEPT)", _rules("filter") or "")
-
-
-def _forward(filters: str) -> str:
-    return "\n".join(re.findall(r"(?m)^-A FORWARD .*", filters))
 
 
 def _lost_name_servers(settings: Mapping[str, Any]) -> List[str]:

@@ -133,6 +133,8 @@ def bring_back(
         if availability:
             args = {"availability": availability, "labels_to_remove": [RESTART_LABEL]}
             hold.change(operation, manager, identity, **args)
+        if availability == "active":
+            operation.progress(f"note: {node.name}: back in service")
         hold.release(operation, manager, identity)
     for volume in view.call(node, agent.end, action=_FINISH):
         line = f"no task uses {volume['target']} of {volume['slot']}; its data is in"

@@ -21,7 +21,9 @@ def earlier_failures(operation: Operation, node: Node) -> list[str]:
     failures = _failures(operation, node)
     if failures:
         for finding in findings_of(operation.view, node, failures):
-            operation.progress(f"warning: before its restart, {finding.statement}")
+            operation.progress(
+                f"warning: a test shows that before its restart, {finding.statement}"
+            )
     return list(failures)
 
 

@@ -10,6 +10,7 @@ from typing import Any
 from provision import grouping
 from provision.cluster.cluster import Cluster, requested_declaration, stored_declaration
 from provision.cluster.commands.up import inventory_resets
+from provision.cluster.commands.up.misspellings import misspellings
 from provision.cluster.inventories import links, machines, merged, names, passwords, roles, source
 from provision.cluster.inventories.logins import first_inventory
 from provision.cluster.model.changes import Change
@@ -317,6 +318,7 @@ def warnings(cluster: Cluster, request: ClusterRequest) -> Iterator[str]:
             yield f"the inventory {path} does not exist; run `provision up INVENTORY` if it moved"
             continue
         yield from sources[path].warnings
+        yield from misspellings(sources[path])
         yield from _other_hosts(declaration, path, sources[path])
     reasons: dict[str, list[str]] = {}
     for name, inventory in hosts.items():

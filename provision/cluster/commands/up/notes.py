@@ -9,7 +9,6 @@ from pathlib import Path
 
 from provision import grouping
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.up.misspellings import misspellings
 from provision.cluster.inventories import merged, names, rehearsal
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.inventory import Inventory
@@ -23,7 +22,6 @@ def notes(cluster: Cluster, present: Cluster | None, project: ProjectFile | None
     """Return the notes of a plan. ``project`` is the file as the user wrote it."""
     sources = list(merged.read_all(cluster.store, cluster.declaration).values())
     lines = [line for inventory in sources for line in _other_groups(inventory, present)]
-    lines += [line for inventory in sources for line in misspellings(inventory)]
     lines += _unused_variables(cluster.project, sources)
     if cluster.declaration.inventory_machines and sources:
         lines += _rehearsal(cluster, sources[0], project or ProjectFile())
@@ -33,7 +31,8 @@ def notes(cluster: Cluster, present: Cluster | None, project: ProjectFile | None
         consul = "Consul's configuration, " if cluster.has_consul else ""
         lines.append(
             f"not compared, because the cluster is imported: {consul}certificates, logins and the "
-            "sizes of machines; after a change of nodes, roles or switches, export it again"
+            "sizes of machines; after a change of nodes, roles or switches, export it again; "
+            "only its owner can run `up` and `bootstrap`"
         )
     return lines
 

@@ -25,7 +25,7 @@ def tables(tmp_path, monkeypatch):
     [
         (NAT, f"{DROP}-A FORWARD -o docker0 -j DOCKER\n", ""),
         (NAT, f"{DROP}-A FORWARD -j DOCKER-FORWARD\n", ""),
-        (NAT, DROP, "the chain FORWARD drops all packets"),
+        (NAT, f"{DROP}-A FORWARD -j DOCKER-USER\n", "the chain FORWARD drops all packets"),
         (NAT, "-P FORWARD ACCEPT\n", "the table filter has no chain DOCKER"),
         ("-N DOCKER\n", DROP, "the table nat does not lead to the chain DOCKER"),
     ],

@@ -160,10 +160,10 @@ def test_a_forgotten_create_gets_a_question_on_a_terminal(project, monkeypatch, 
     assert "127.0.0.1" not in output
 
 
-def test_misspelled_names_get_a_note(project):
+def test_misspelled_names_get_a_warning(project):
     project.write("group_vars/all.yml", "machine_memroy: 4G\ndocker_users: [me]")
     project.write("host_vars/alhpa.yml", "x: 1")
-    variable, file = notes(project.propose(project.write("hosts.ini", "alpha")), None, None)
+    variable, file = project.warnings(project.write("hosts.ini", "alpha"))
     assert "all.yml:1" in variable and variable.endswith("did you mean machine_memory?")
     assert file.endswith("alhpa.yml applies to no host; did you mean alpha?")
 
