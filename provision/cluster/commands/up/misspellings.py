@@ -20,7 +20,7 @@ _FILE_SIMILARITY = 0.8
 
 
 def misspellings(inventory: Inventory) -> Iterator[str]:
-    """Yield a warning for each variable, and each file of variables, that is probably misspelled."""
+    """Yield a warning for each variable or file of variables that is probably misspelled."""
     yield from _variables(inventory)
     path = Path(inventory.sources[0])
     folder = path if path.is_dir() else path.parent
