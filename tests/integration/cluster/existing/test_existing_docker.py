@@ -29,7 +29,9 @@ FILES = (
     "find /etc/docker /etc/default/docker /etc/systemd/system/docker.* -type f ! -name key.json "
     "| sort | xargs -r md5sum"
 )
-CONTENTS = "docker ps -aq --no-trunc -f label=own; docker volume ls -q; docker images -q"
+# A restart adds the image of its test container.
+CONTENTS = """docker ps -aq --no-trunc -f label=own; docker volume ls -q
+docker images --format '{{.Repository}} {{.ID}}' | sed '/^provision.probe /d'"""
 START = "systemctl show -p MainPID docker"
 RESTART = "systemctl daemon-reload; systemctl reset-failed docker; systemctl restart docker"
 NODES = "docker node ls --format '{{.Hostname}} {{.Availability}} {{.ManagerStatus}}'"
