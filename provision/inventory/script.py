@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import os
 import subprocess
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -77,8 +78,7 @@ def read_with_ansible(
         for name, file in passwords.items():
             command += ["--vault-id", f"{name}@/dev/fd/{file}"]
         files = tuple(passwords.values())
-        # With stderr=None, warnings appear on the terminal.
-        _read_output(command, at, inventory, pass_fds=files, env=environment, stderr=None)
+        _read_output(command, at, inventory, pass_fds=files, env=environment, shows_warnings=True)
 
 
 def _read_output(
@@ -136,21 +136,20 @@ def _read_group(name: str, body: Any, at: Location, inventory: InventoryData) ->
     return [host.name for host in hosts]
 
 
-def _run(command: Sequence[str], at: Location, **options: Any) -> dict[str, Any]:
+def _run(
+    command: Sequence[str], at: Location, *, shows_warnings: bool = False, **options: Any
+) -> dict[str, Any]:
     """Run a command, and return the JSON mapping that it prints."""
     title = " ".join((Path(command[0]).name, *command[1:]))
-    settings = {"stderr": subprocess.PIPE, **options}
     try:
-        process = processes.run(
-            command,
-            stdout=subprocess.PIPE,
-            timeout=_TIMEOUT,
-            **settings,
-        )
+        # Ansible refuses to start with a stream that another program has made non-blocking.
+        process = processes.run(command, capture_output=True, timeout=_TIMEOUT, **options)
     except OSError as error:
         raise InventoryError(f"cannot run this script: {error.strerror}", at=at) from None
     except subprocess.TimeoutExpired:
         raise InventoryError(f"{title} timed out after {_TIMEOUT} s", at=at) from None
+    if shows_warnings:
+        sys.stderr.write(process.stderr.decode(errors="replace"))
     if process.returncode:
         errors = (process.stderr or b"").decode(errors="replace").strip().splitlines()
         reason = f": {errors[-1]}" if errors else " and printed no error"
