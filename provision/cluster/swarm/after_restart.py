@@ -19,7 +19,7 @@ from provision.cluster.placement import hold
 from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm.autolock import has_lost_networks, unlock
-from provision.cluster.swarm.container_gate import require_containers
+from provision.cluster.swarm.container_gate import require_containers, wait_for_overlays
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, idle_tasks, latest_error
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
@@ -114,7 +114,7 @@ def bring_back(
             hint="remove /var/lib/provision/docker-restart.json on the node",
         ) from None
     manager = _rejoin(operation, node, identity, rejoin)
-    availability = ""
+    availability, cut_off = "", None
     if manager is not None:
         entry = next(entry for entry in members(view, manager) if entry.id == identity)
         availability = entry.labels.get(RESTART_LABEL, "")
@@ -136,6 +136,7 @@ def bring_back(
         if availability == "active":
             operation.progress(f"note: {node.name}: back in service")
         hold.release(operation, manager, identity)
+        cut_off = wait_for_overlays(operation, node, manager, record.get("failures", ()))
     for volume in view.call(node, agent.end, action=_FINISH):
         line = f"no task uses {volume['target']} of {volume['slot']}; its data is in"
         operation.progress(clean(f"warning: {node.name}: {line} {volume['kept']}"))
@@ -145,6 +146,12 @@ def bring_back(
             + "".join(f"\n  {clean(str(line))}" for line in failures),
             host=node.name,
             hint="start them with `docker start` on the node, and run the same command again",
+        )
+    if cut_off:
+        raise MachineError(
+            clean(f"after its restart, the node {cut_off.problem}: {cut_off.reason}"),
+            host=node.name,
+            hint="run `provision bootstrap` to repair that, and then the same command again",
         )
     return list(record.get("moved", ()))
 

@@ -5,15 +5,19 @@ from __future__ import annotations
 from collections.abc import Collection
 from contextlib import suppress
 
-from provision.access.view import NoAnswer, Node
+from provision.access.swarm_reader import SwarmReader
+from provision.access.view import Finding, NoAnswer, Node
 from provision.agent.cluster import trial_container as trial
 from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError
 from provision.verify.checks.containers import findings_of, try_container
+from provision.verify.checks.network_agents import CutOff, gossip
 from provision.waiting import attempts
 
 _TIMEOUT = 20.0
 """Seconds for which a node may still be starting its name server or loading its firewall."""
+_GOSSIP_TIMEOUT = 150.0
+"""The other nodes look for a restarted manager only once per minute."""
 
 
 def earlier_failures(operation: Operation, node: Node) -> list[str]:
@@ -24,7 +28,7 @@ def earlier_failures(operation: Operation, node: Node) -> list[str]:
             operation.progress(
                 f"warning: a test shows that before its restart, {finding.statement}"
             )
-    return list(failures)
+    return [*failures, *([gossip.name] if _cut_off(operation, node) else [])]
 
 
 def require_containers(
@@ -46,6 +50,34 @@ def require_containers(
         host=node.name,
         hint=hint,
     )
+
+
+def wait_for_overlays(
+    operation: Operation, node: Node, manager: Node, earlier: Collection[str]
+) -> Finding | None:
+    """Wait until the other nodes can reach tasks on this one. Return the finding if they cannot.
+
+    Swarm gives tasks to a node before that, and they run, but get no requests.
+    """
+    services = SwarmReader(operation.view.engine(manager, "list services")).services()
+    is_needed = any(
+        service.task_template.get("Networks")
+        or any(port.get("PublishMode") != "host" for port in service.ports)
+        for service in services
+    )
+    if not is_needed or gossip.name in earlier or not _cut_off(operation, node):
+        return None
+    operation.progress(f"note: {node.name}: waiting until it has rejoined the overlay networks")
+    for _ in attempts(_GOSSIP_TIMEOUT, 1):
+        finding = _cut_off(operation, node)
+        if finding is None or finding.is_final:
+            break
+    return finding
+
+
+def _cut_off(operation: Operation, node: Node) -> Finding | None:
+    findings = gossip.findings(operation.view)
+    return next((f for f in findings if isinstance(f, CutOff) and f.node == node.name), None)
 
 
 def _failures(operation: Operation, node: Node) -> dict[str, str]:

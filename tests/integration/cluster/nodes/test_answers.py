@@ -132,6 +132,20 @@ def test_services_answer_throughout_each_rolling_command(cluster, nodes):
         cluster.keeps_answering("docker service update --force calm")
 
 
+def test_a_restarted_manager_is_back_in_the_overlay_networks_before_the_command_goes_on(cluster):
+    cluster.sh(1, "docker network create -d overlay --attachable inner")
+    create = CREATE.format(name="inner", condition="any", code=0)
+    cluster.sh(1, create.replace("-p mode=host,target=80", "--network inner"))
+    play = "[{hosts: all, gather_facts: false, tasks: [{command: systemctl restart docker}]}]"
+    (cluster.folder / "restart.yml").write_text(play)
+    cluster.keeps_answering("node upgrade 1 --playbook restart.yml --yes")
+    assert cluster.sh(1, "docker network inspect ingress -f '{{len .Peers}}'").strip() == "2"
+    neighbor = cluster.sh(1, "docker ps --format '{{.Names}}' -f name=inner").strip()
+    request = f"docker exec $(docker ps -qf name=inner) wget -qO- {neighbor}"
+    assert cluster.sh(2, request).strip() == "inner"
+    cluster.sh(1, "docker service rm inner")
+
+
 def test_a_bad_update_reaches_one_node_and_status_waits_for_the_command(cluster):
     breakage = "cp /usr/sbin/runc /root/; ln -sf /bin/false /usr/sbin/runc"
     for number in (1, 2):
