@@ -104,15 +104,7 @@ def bring_back(
     view = operation.view
     if not (record := view.call(node, agent.read, action=_FINISH)):
         return []
-    try:
-        identity = str(record["swarm"]["node"])
-        returning = [AwaitedTask(**task) for task in record["swarm"]["tasks"]]
-    except (LookupError, TypeError) as error:
-        raise MachineError(
-            f"the record of its restart cannot be read: {error!r}",
-            host=node.name,
-            hint="remove /var/lib/provision/docker-restart.json on the node",
-        ) from None
+    identity, returning = _swarm_part(node, record)
     manager = _rejoin(operation, node, identity, rejoin)
     availability, cut_off = "", None
     if manager is not None:
@@ -154,6 +146,19 @@ def bring_back(
             hint="run `provision bootstrap` to repair that, and then the same command again",
         )
     return list(record.get("moved", ()))
+
+
+def _swarm_part(node: Node, record: Mapping[str, Any]) -> tuple[str, list[AwaitedTask]]:
+    """Return the node's ID in the swarm, and the tasks that come back on it."""
+    try:
+        swarm = record["swarm"]
+        return str(swarm["node"]), [AwaitedTask(**task) for task in swarm["tasks"]]
+    except (LookupError, TypeError) as error:
+        raise MachineError(
+            f"the record of its restart cannot be read: {error!r}",
+            host=node.name,
+            hint="remove /var/lib/provision/docker-restart.json on the node",
+        ) from None
 
 
 def _require_containers(operation: Operation, node: Node, earlier: Collection[str]) -> None:
