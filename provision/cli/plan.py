@@ -98,9 +98,10 @@ def command(
 ) -> int:
     """Show what `up` and `bootstrap` would change.
 
-    This command takes the options of `provision up`, and refuses what `up` would refuse. It names
-    the volumes, containers and services that would stop, move or be deleted. Nothing changes, so
-    --yes, --delete-volumes and --timeout have no effect.
+    This command takes the options of `provision up`, and refuses what `up` would refuse. If only a
+    requirement is missing, such as memory on this host, it warns instead. It names the volumes,
+    containers and services that would stop, move or be deleted. Nothing changes, so --yes,
+    --delete-volumes and --timeout have no effect.
     """
     from provision.cluster.commands.plan import plan
 

@@ -50,8 +50,8 @@ def _impossible(inventory: Inventory, name: str, groups: Collection[str]) -> Usa
         f"{name} is {'only ' if len(groups) == 1 else ''}in {' and '.join(groups)}, but a node is "
         "either a manager and a Consul server, or a worker and a Consul client",
         at=Location(inventory.sources[0]),
-        hint=f"put it into {MANAGERS} and {CONSUL_SERVERS}, or into {WORKERS} and "
-        f"{CONSUL_CLIENTS}; `provision play playbooks/site.yml` allows other combinations",
+        hint=f"put it or its group into {MANAGERS} and {CONSUL_SERVERS}, or into {WORKERS} and "
+        f"{CONSUL_CLIENTS}; `provision play provision.cluster.site` allows other combinations",
     )
 
 

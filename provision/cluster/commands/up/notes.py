@@ -10,11 +10,13 @@ from pathlib import Path
 from provision import grouping
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import merged, names, rehearsal
+from provision.cluster.model.request import MAX_MANAGERS
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.inventory import Inventory
 
 _MANAGER_GROUP = re.compile(r"(?i)manager|master|leader|consul.?server")
 _WORKER_GROUP = re.compile(r"(?i)worker|slave|minion|consul.?(client|agent)")
+_FOREIGN_GROUP = re.compile(r"(?i)k[38]s|kube")
 _SETTING = re.compile(rb"""(?m)^[\s{"']*(docker|consul|swarm|machine)_\w+["']?:""")
 
 
@@ -22,6 +24,8 @@ def notes(cluster: Cluster, present: Cluster | None, project: ProjectFile | None
     """Return the notes of a plan. ``project`` is the file as the user wrote it."""
     sources = list(merged.read_all(cluster.store, cluster.declaration).values())
     lines = [line for inventory in sources for line in _other_groups(inventory, present)]
+    if sources:
+        lines += _number_of_managers(cluster, present)
     lines += _unused_variables(cluster.project, sources)
     if cluster.declaration.inventory_machines and sources:
         lines += _rehearsal(cluster, sources[0], project or ProjectFile())
@@ -42,11 +46,18 @@ def _other_groups(inventory: Inventory, present: Cluster | None) -> Iterator[str
     groups = [str(group) for group, hosts in inventory.groups_map().items() if hosts]
     placed = {host for group in names.ROLE_GROUPS for host in inventory.groups_map().get(group, ())}
     unplaced = [group for group in groups if placed.isdisjoint(inventory.groups_map()[group])]
+    candidates = [group for group in unplaced if not _FOREIGN_GROUP.search(group)]
+    uses_consul_groups = names.CONSUL_SERVERS in groups or names.CONSUL_CLIENTS in groups
     advice = []
-    for role, pattern in ((names.MANAGERS, _MANAGER_GROUP), (names.WORKERS, _WORKER_GROUP)):
-        similar = [group for group in unplaced if pattern.search(group)]
-        if similar and role not in groups:
-            advice.append(f"{' and '.join(similar)} among the children of {role}")
+    for role, consul_role, pattern in (
+        (names.MANAGERS, names.CONSUL_SERVERS, _MANAGER_GROUP),
+        (names.WORKERS, names.CONSUL_CLIENTS, _WORKER_GROUP),
+    ):
+        similar = [group for group in candidates if pattern.search(group)]
+        parents = f"{role} and of {consul_role}" if uses_consul_groups else role
+        # A group that is defined and empty is the user's choice.
+        if similar and role not in inventory.groups:
+            advice.append(f"{' and '.join(similar)} among the children of {parents}")
     if advice:
         yield (
             f"only the groups {names.MANAGERS} and {names.WORKERS} select roles; to make yours "
@@ -57,6 +68,18 @@ def _other_groups(inventory: Inventory, present: Cluster | None) -> Iterator[str
             "all hosts of the inventory become nodes; to choose them and their roles, list them in "
             f"{names.MANAGERS} and {names.WORKERS}"
         )
+
+
+def _number_of_managers(cluster: Cluster, present: Cluster | None) -> Iterator[str]:
+    """Warn of a new number of managers that only an inventory can declare."""
+    count = len(cluster.declaration.managers)
+    if present and len(present.declaration.managers) == count:
+        return
+    advice = f"list 1, 3, 5 or 7 hosts in {names.MANAGERS}"
+    if count > MAX_MANAGERS:
+        yield f"{count} managers slow down every change to the swarm and to Consul; {advice}"
+    elif count and count % 2 == 0:
+        yield f"{count} managers tolerate no more failures than {count - 1}; {advice}"
 
 
 def _unused_variables(project: ProjectFile, sources: list[Inventory]) -> Iterator[str]:

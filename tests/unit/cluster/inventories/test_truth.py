@@ -82,6 +82,28 @@ def test_one_note_says_how_other_groups_select_roles(project):
     assert not notes(cluster, None, None)
 
 
+@pytest.mark.parametrize("groups", ["[k8s_workers]\nb", "[swarm_workers]\n[ci_workers]\nb"])
+def test_the_note_leaves_the_workers_of_other_systems_alone(project, groups):
+    cluster = project.propose(project.write("hosts.ini", f"[swarm_managers]\na\n{groups}"))
+    assert not notes(cluster, None, None)
+
+
+def test_the_note_can_be_followed_in_an_inventory_with_consuls_groups(project):
+    text = "[swarm_managers]\na\n[consul_servers]\na\n[slaves]\nb\n"
+    (note,) = notes(project.propose(project.write("hosts.ini", text)), None, None)
+    assert note.endswith("slaves among the children of swarm_workers and of consul_clients")
+    text += "[swarm_workers:children]\nslaves\n[consul_clients:children]\nslaves"
+    assert not project.propose(project.write("hosts.ini", text)).declaration.node("b").is_manager
+
+
+@pytest.mark.parametrize(("count", "reason"), [(2, "no more failures than 1"), (9, "slow down")])
+def test_a_note_names_a_bad_number_of_managers_once(project, count, reason):
+    cluster = project.propose(project.write("hosts.ini", f"[swarm_managers]\nm[1:{count}]"))
+    (note,) = notes(cluster, None, None)
+    assert reason in note
+    assert not notes(cluster, cluster, None)
+
+
 @pytest.mark.parametrize(("hosts", "count"), [("hosts.ini", 0), ("production/hosts.ini", 1)])
 def test_a_note_names_unused_settings_beside_the_project_file(project, hosts, count):
     project.write("provision.yaml", "name: lab")
