@@ -10,6 +10,7 @@ import importlib.util
 import os
 import re
 import shutil
+import sys
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
@@ -35,6 +36,15 @@ class InstalledAnsible(NamedTuple):
     def site(self) -> Path:
         """Return the site-packages folder, which also contains the collections of ``ansible``."""
         return self.core.parent
+
+    @property
+    def python(self) -> str:
+        """Return the interpreter that has this installation and the libraries of its plugins."""
+        name = self.site.parent.name  # such as python3.13, or python3 on Debian
+        beside_programs = self.program(name)
+        if beside_programs.exists():
+            return str(beside_programs)
+        return shutil.which(name) or sys.executable  # ``pip --user`` installs no interpreter
 
     def program(self, name: str) -> Path:
         """Return the path of one of its programs, such as ``ansible-inventory``."""

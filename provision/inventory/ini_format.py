@@ -39,6 +39,8 @@ class _Reader:
         group, kind: the current section.
         defined: the groups that have a section or were defined by another source.
         undefined: for each other group, the start of an error message and a location.
+        waiting: the parents of each group that has no section yet. As in Ansible, it becomes
+            their child only at its section, so the order of the sections is that of the hosts.
     """
 
     def __init__(self, file: str, inventory: InventoryData) -> None:
@@ -48,6 +50,7 @@ class _Reader:
         self.kind = "hosts"
         self.defined: set[str] = set(inventory.groups)
         self.undefined: dict[str, tuple[str, Location]] = {}
+        self.waiting: dict[str, list[tuple[Group, Location]]] = {}
 
     def read(self, text: str) -> None:
         for number, raw in enumerate(text.splitlines(), 1):
@@ -90,6 +93,8 @@ class _Reader:
         if kind != "vars":
             self.defined.add(name)
             self.undefined.pop(name, None)
+            for parent, child_at in self.waiting.pop(name, ()):
+                self.inventory.add_child(parent, self.group, child_at)
         elif name not in self.defined:
             self.undefined.setdefault(name, (f"[{name}:vars] sets variables of", at))
 
@@ -139,9 +144,11 @@ class _Reader:
             raise InventoryError(
                 f"'{line}' is not a group name", at=at, hint="write one group name per line"
             )
-        child = self.inventory.group(match["name"], at)
-        name = child.name
-        self.inventory.add_child(self.group, child, at)
+        name = self.inventory.group_name(match["name"])
+        if name in self.inventory.groups:
+            self.inventory.add_child(self.group, self.inventory.groups[name], at)
+        else:
+            self.waiting.setdefault(name, []).append((self.group, at))
         if name not in self.defined:
             self.undefined.setdefault(name, (f"[{self.group.name}:children] contains", at))
 

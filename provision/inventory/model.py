@@ -150,11 +150,13 @@ class InventoryData:
         """Return a group, and create it if necessary."""
         if not name or not isinstance(name, str):
             raise InventoryError(f"{name!r} is not a group name", at=at)
-        if self.group_names != "ignore":
-            name = self._valid_group_name(name)
+        name = self.group_name(name)
         return self.groups.setdefault(name, Group(name, at=at))
 
-    def _valid_group_name(self, name: str) -> str:
+    def group_name(self, name: str) -> str:
+        """Return the name that a group gets, whose invalid characters may be replaced."""
+        if self.group_names == "ignore":
+            return name
         valid_name = re.sub(r"^\d|\W", "_", name)
         if valid_name == name:
             return name

@@ -1,4 +1,4 @@
-"""Run inventory scripts, and run ``ansible-inventory`` for sources that need an inventory plugin.
+"""Run inventory scripts.
 
 A script prints JSON for ``--list``, and for ``--host NAME`` unless the list contains ``_meta``.
 
@@ -17,10 +17,8 @@ from typing import Any
 
 from provision import processes
 from provision.errors import InventoryError, Location
-from provision.installed_ansible import how_to_install, installed_ansible
 from provision.inventory.model import InventoryData
 from provision.inventory.variable_files import type_name
-from provision.inventory.vault import Vault
 from provision.located import LocatedStr, VaultText, trust
 
 _GROUP_KEYS = ("hosts", "vars", "children")
@@ -41,50 +39,13 @@ def read_script(path: Path, inventory: InventoryData) -> None:
     Raises:
         InventoryError: the script fails, or does not print Ansible's inventory JSON.
     """
-    _read_output([str(path.absolute())], Location(str(path)), inventory)
+    at = Location(str(path))
 
+    def run(*arguments: str) -> dict[str, Any]:
+        title = " ".join((path.name, *arguments))
+        return dict(trust(run_for_json([str(path.absolute()), *arguments], at, title=title), at))
 
-def read_with_ansible(
-    sources: Sequence[str],
-    vault: Vault | None,
-    strict: bool,
-    at: Location | None,
-    inventory: InventoryData,
-) -> None:
-    """Read all sources with ``ansible-inventory``, and add their hosts and groups.
-
-    Parameters:
-        strict: treat an unreadable source as an error instead of a warning.
-        at: the place that names an inventory plugin.
-
-    Raises:
-        InventoryError: ansible-core is not installed or rejects a source.
-    """
-    ansible = installed_ansible()
-    if ansible is None:
-        hint = how_to_install("ansible.builtin")
-        raise InventoryError("inventory plugins need ansible-core", at=at, hint=hint)
-    at = at or Location(sources[0])
-    inventory.source = at.file
-    command = [str(ansible.program("ansible-inventory")), "--export"]
-    for source in sources:
-        command += ["-i", source]
-    environment = {
-        **os.environ,
-        "ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED": str(strict),
-        "PYTHONWARNINGS": "ignore",
-    }
-    with (vault or Vault({})).as_files() as passwords:
-        for name, file in passwords.items():
-            command += ["--vault-id", f"{name}@/dev/fd/{file}"]
-        files = tuple(passwords.values())
-        _read_output(command, at, inventory, pass_fds=files, env=environment, shows_warnings=True)
-
-
-def _read_output(
-    command: Sequence[str], at: Location, inventory: InventoryData, **options: Any
-) -> None:
-    groups = _run([*command, "--list"], at, **options)
+    groups = run("--list")
     meta = groups.pop("_meta", None)
     if meta is not None and not isinstance(meta, dict):
         raise InventoryError(f"_meta must be a mapping, not a {type_name(meta)}", at=at)
@@ -97,10 +58,7 @@ def _read_output(
             f"hostvars in _meta must be a mapping, not a {type_name(hostvars)}", at=at
         )
     for name in host_names:
-        if hostvars is None:
-            variables = _run([*command, "--host", name], at)
-        else:
-            variables = hostvars.get(name) or {}
+        variables = run("--host", name) if hostvars is None else hostvars.get(name) or {}
         if not isinstance(variables, dict):
             raise InventoryError(
                 f"the variables of '{name}' must be a mapping, not a {type_name(variables)}", at=at
@@ -136,11 +94,15 @@ def _read_group(name: str, body: Any, at: Location, inventory: InventoryData) ->
     return [host.name for host in hosts]
 
 
-def _run(
-    command: Sequence[str], at: Location, *, shows_warnings: bool = False, **options: Any
+def run_for_json(
+    command: Sequence[str],
+    at: Location,
+    *,
+    title: str,
+    shows_warnings: bool = False,
+    **options: Any,
 ) -> dict[str, Any]:
-    """Run a command, and return the JSON mapping that it prints."""
-    title = " ".join((Path(command[0]).name, *command[1:]))
+    """Run a command, and return the JSON mapping that it prints. Raises InventoryError."""
     try:
         # Ansible refuses to start with a stream that another program has made non-blocking.
         process = processes.run(command, capture_output=True, timeout=_TIMEOUT, **options)
@@ -162,7 +124,7 @@ def _run(
         raise InventoryError(
             f"the output of {title} must be a mapping, not a {type_name(output)}", at=at
         )
-    return dict(trust(output, at))
+    return output
 
 
 def _decode_tagged(data: dict[str, Any]) -> Any:

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from provision.errors import DataError, InventoryError, Location
 from provision.inventory.ini_format import read_ini
 from provision.inventory.inventory import Inventory
 from provision.inventory.model import InventoryData
-from provision.inventory.script import is_script, read_script, read_with_ansible
+from provision.inventory.script import is_script, read_script
 from provision.inventory.variable_files import read_source
 from provision.inventory.vault import Vault
-from provision.inventory.yaml_format import PluginNeeded, read_yaml
+from provision.inventory.yaml_format import plugin_location, read_yaml
 from provision.located import parse_yaml
 
 YAML_EXTENSIONS = (".yml", ".yaml", ".json")
@@ -27,6 +30,22 @@ STRICT_HINT = "use --strict to treat this as an error"
 """The end of warnings about mistakes that Ansible accepts."""
 
 _INI_SECTION = re.compile(r"^\s*\[[^\]]+\]\s*$", re.MULTILINE)
+_PLUGIN_KEY = re.compile(r"^plugin: ", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class _Part:
+    """A file, or a list of hosts.
+
+    Parameters:
+        read: adds its content to an inventory. It is None for the configuration of a plugin.
+        plugin_at: where that configuration names the plugin.
+    """
+
+    name: str
+    read: Callable[[InventoryData], None] | None = None
+    is_script: bool = False
+    plugin_at: Location | None = None
 
 
 def load_inventory(
@@ -73,26 +92,47 @@ def _read(
 ) -> tuple[InventoryData, list[Path]]:
     """Return the contents of all sources, and the folders of their variable files."""
     folders: list[Path] = []
-    plugin: PluginNeeded | None = None
+    parts: list[_Part] = []
     for source in sources:
         path = Path(source)
         if "," in source and not _exists(path):
-            _read_host_list(source, data)
+            parts.append(_Part(source, partial(_read_host_list, source)))
         elif not strict and not _exists(path):
             data.warnings.append(f"there is no inventory {path}; {STRICT_HINT}")
         else:
-            try:
-                _read_path(path, data, vault)
-            except PluginNeeded as error:
-                plugin = error
+            parts += _parts_of(path, vault)
             folders.append(_variables_folder(path))
-    if plugin is not None:
-        # Read all sources again, because plugins such as `constructed` use their hosts.
-        data = data.new()
-        read_with_ansible(sources, vault, strict, plugin.at, data)
+    if any(part.plugin_at for part in parts):
+        parts = _with_ansible(parts, sources, vault, strict)
+    for part in parts:
+        data.source = part.name
+        if part.read is None:
+            data.warnings.append(f"ansible-core's settings leave out the inventory {part.name}")
+            continue
+        with _inventory_errors(Path(part.name)):
+            part.read(data)
     data.source = None
     data.complete()
     return data, list(dict.fromkeys(folders))
+
+
+def _with_ansible(
+    parts: Sequence[_Part], sources: Sequence[str], vault: Vault | None, strict: bool
+) -> list[_Part]:
+    """Let ansible-core run the plugins. It runs the scripts too, so that each runs only once."""
+    from provision.inventory import plugins  # few inventories need it
+
+    plugin_at = next(part.plugin_at for part in parts if part.plugin_at)
+    files = [Path(part.name) for part in parts if part.plugin_at or part.is_script]
+    changes = plugins.changes_of(files, sources, vault, strict, plugin_at)
+
+    def with_changes(part: _Part) -> _Part:
+        if Path(part.name) not in changes:
+            return part
+        at = part.plugin_at or Location(part.name)
+        return _Part(part.name, partial(plugins.apply_changes, changes[Path(part.name)], at))
+
+    return list(map(with_changes, parts))
 
 
 def _variables_folder(path: Path) -> Path:
@@ -110,12 +150,11 @@ def _variables_folder(path: Path) -> Path:
 
 
 def _read_host_list(source: str, data: InventoryData) -> None:
-    data.source = source
     for entry in filter(None, (part.strip() for part in source.split(","))):
         data.add_entry(entry, data.groups["ungrouped"], Location(f"inventory '{source}'"))
 
 
-def _read_path(path: Path, data: InventoryData, vault: Vault | None) -> None:
+def _parts_of(path: Path, vault: Vault | None) -> Iterator[_Part]:
     at = Location(str(path))
     if not _exists(path):
         raise InventoryError(
@@ -123,19 +162,28 @@ def _read_path(path: Path, data: InventoryData, vault: Vault | None) -> None:
             at=at,
             hint=f"add a comma for a list of hosts: -i '{path},'" if "/" not in str(path) else None,
         )
-    try:
+    with _inventory_errors(path):
         if path.is_dir():
             for entry in sorted(path.iterdir(), key=lambda entry: entry.name):
                 if not _is_ignored(entry):
-                    _read_path(entry, data, vault)
-            return
-        data.source = str(path)
-        if is_script(path):
-            read_script(path, data)
+                    yield from _parts_of(entry, vault)
+        elif is_script(path):
+            yield _Part(str(path), partial(read_script, path), is_script=True)
         else:
-            _read_file(path, data, vault)
+            yield _parse_file(path, vault)
+
+
+@contextmanager
+def _inventory_errors(path: Path) -> Iterator[None]:
+    try:
+        yield
     except OSError as error:
-        raise InventoryError(f"cannot read this inventory: {error.strerror}", at=at) from None
+        message = f"cannot read this inventory: {error.strerror}"
+        raise InventoryError(message, at=Location(str(path))) from None
+    except InventoryError:
+        raise
+    except DataError as error:
+        raise InventoryError(error.message, at=error.at, hint=error.hint) from None
 
 
 def _exists(path: Path) -> bool:
@@ -151,28 +199,24 @@ def _is_ignored(entry: Path) -> bool:
     return entry.name.startswith(".") or entry.name.endswith((*IGNORED_EXTENSIONS, ".ini~"))
 
 
-def _read_file(path: Path, data: InventoryData, vault: Vault | None) -> None:
-    try:
-        text = read_source(path, vault, escape=path.suffix not in YAML_EXTENSIONS)
-        if path.suffix in YAML_EXTENSIONS:
-            read_yaml(parse_yaml(text, str(path), trusted=True), str(path), data)
-        elif path.suffix or _INI_SECTION.search(text):
-            read_ini(text, str(path), data)
-        else:
-            _read_unknown_format(text, str(path), data)
-    except DataError as error:
-        if isinstance(error, InventoryError):
-            raise
-        raise InventoryError(error.message, at=error.at, hint=error.hint) from None
-
-
-def _read_unknown_format(text: str, file: str, data: InventoryData) -> None:
-    """Read a file without extension or INI section: as YAML if it is a mapping, or else as INI."""
+def _parse_file(path: Path, vault: Vault | None) -> _Part:
+    """Tell a file's format from its extension, or else from its content."""
+    file = str(path)
+    may_be_ini = path.suffix not in YAML_EXTENSIONS
+    text = read_source(path, vault, escape=may_be_ini)
+    looks_like_ini = bool(path.suffix or _INI_SECTION.search(text))
+    as_ini = _Part(file, partial(read_ini, text, file))
+    # A plugin can accept any extension, such as .config.
+    if may_be_ini and looks_like_ini and not _PLUGIN_KEY.search(text):
+        return as_ini
     try:
         parsed = parse_yaml(text, file, trusted=True)
     except DataError:  # also for a comment that is not UTF-8
-        parsed = None
-    if isinstance(parsed, dict):
-        read_yaml(parsed, file, data)
-    else:
-        read_ini(text, file, data)
+        if may_be_ini:
+            return as_ini
+        raise
+    if plugin_at := plugin_location(parsed, file):
+        return _Part(file, plugin_at=plugin_at)
+    if may_be_ini and not isinstance(parsed, dict):
+        return as_ini
+    return _Part(file, partial(read_yaml, parsed, file))

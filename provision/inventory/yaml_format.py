@@ -36,12 +36,17 @@ def read_yaml(data: Any, file: str, inventory: InventoryData) -> None:
             at=at,
             hint="begin the file with 'all:' or the name of a group",
         )
-    if "plugin" in data and not isinstance(data["plugin"], dict | None):
-        raise PluginNeeded(
-            f"this inventory needs the plugin '{data['plugin']}'", at=_key_at(data, "plugin")
-        )
+    if plugin_at := plugin_location(data, file):
+        raise PluginNeeded(f"this inventory needs the plugin '{data['plugin']}'", at=plugin_at)
     for name, body in data.items():
         _read_group(name, body, _key_at(data, name) or at, inventory)
+
+
+def plugin_location(data: Any, file: str) -> Location | None:
+    """Return where a parsed file names an inventory plugin, or None if it is a plain inventory."""
+    if not isinstance(data, dict) or isinstance(data.get("plugin"), dict | None):
+        return None
+    return _key_at(data, "plugin") or Location(file)
 
 
 def _key_at(mapping: Any, key: Any) -> Location | None:

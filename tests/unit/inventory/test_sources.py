@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from provision.errors import DataError, InventoryError
-from provision.inventory import Inventory, load_inventory, script
+from provision.inventory import Inventory, load_inventory
 from provision.inventory.export import as_graph, as_list
 from provision.inventory.ini_format import read_ini
 from provision.inventory.model import InventoryData
@@ -152,7 +152,7 @@ def test_errors_in_yaml_inventories_have_a_location(
 def test_the_hint_for_an_inventory_plugin_installs_ansible_core(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(script, "installed_ansible", lambda: None)
+    monkeypatch.setattr("provision.inventory.plugins.installed_ansible", lambda: None)
     source = write(tmp_path / "aws.yml", "regions: []\nplugin: aws_ec2\n")
     with pytest.raises(InventoryError, match="need ansible-core") as caught:
         load_inventory([source])

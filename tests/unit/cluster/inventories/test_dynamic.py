@@ -75,7 +75,7 @@ def test_a_plugin_gives_addresses_roles_and_groups(
 ) -> None:
     core = next(ansible_venv.program("ansible").parents[1].glob("lib/*/site-packages/ansible"))
     ansible = InstalledAnsible(core, "2.19")
-    monkeypatch.setattr("provision.inventory.script.installed_ansible", lambda: ansible)
+    monkeypatch.setattr("provision.inventory.plugins.installed_ansible", lambda: ansible)
     project.write("inv/1.ini", "a ip=127.0.0.11 role=workers\nb ip=127.0.0.12 role=managers\n")
     project.write(
         "inv/2.yml",
