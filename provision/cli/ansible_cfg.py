@@ -201,7 +201,7 @@ def read_settings(
         text = environment.get(setting.variable)
         folder, source = Path.cwd(), f"${setting.variable}"
         if text is None and settings.file:
-            text = file_text
+            text = file_text and _value_in_file(setting, file_text)
             folder, source = settings.file.parent, f"{settings.file}: {setting.key}"
         if text:
             settings.values[setting.field] = _parse(setting, text, folder, source)
@@ -265,6 +265,23 @@ def _read_file(file: Path) -> dict[tuple[str, str], str]:
     }
 
 
+def _value_in_file(setting: Setting, text: str) -> str:
+    """Return the part of a value in ansible.cfg that counts.
+
+    Ansible keeps the quotes around a path, except for the key, which its connections read as text.
+    It reads each flag that is not exactly true as false, so `False # reason` and `"no"` work.
+    """
+    if setting.kind == "text" or setting.key == "private_key_file":
+        return _unquoted(text)
+    word = _unquoted(text.partition("#")[0].strip())
+    return word if setting.kind == "flag" and word.lower() in FALSE_WORDS else text
+
+
+def _unquoted(text: str) -> str:
+    is_quoted = len(text) > 1 and text[0] == text[-1] and text[0] in "'\"" and text[-2] != "\\"
+    return text[1:-1] if is_quoted else text
+
+
 def _parse(setting: Setting, text: str, folder: Path, source: str) -> Any:
     """Convert the text of a setting to its type.
 
@@ -284,7 +301,7 @@ def _parse(setting: Setting, text: str, folder: Path, source: str) -> Any:
     if setting.kind == "list":
         parts = [part.strip() for part in text.split(",") if part.strip()]
         if setting.field != "inventory" or not parts:
-            return tuple(parts)
+            return tuple(map(_unquoted, parts))
         # An inventory is a list of files, or a list of hosts.
         return tuple(str(path(part)) for part in parts) if path(parts[0]).exists() else (text,)
     if setting.kind in ("number", "limit", "count"):

@@ -30,7 +30,10 @@ class Listing:
     tags: Sequence[str] = ()
     skip_tags: Sequence[str] = ()
     extra_vars: Mapping[str, Any] = field(default_factory=dict)
-    _templar: Templar = field(default_factory=Templar)
+    _templar: Templar = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._templar = Templar(vault=self.inventory.vault)
 
     def show(self, playbooks: Sequence[Playbook], *, hosts: bool, tasks: bool, tags: bool) -> None:
         """Print the requested lists for each play."""

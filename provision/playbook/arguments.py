@@ -44,6 +44,7 @@ _ESCAPE = re.compile(
     r"\\(?:U[0-9a-fA-F]{8}|u[0-9a-fA-F]{4}|x[0-9a-fA-F]{2}|N\{[^}]+\}|[\\'\"abfnrtv])"
 )
 _CLOSING = {"{{": "}}", "{%": "%}", "{#": "#}"}
+_END_OF_RAW = re.compile(r"\{?\{%[-+]?\s*endraw\s*[-+]?%\}")
 
 
 def read_arguments(spec: Spec, value: Any, at: Location, catalog: Catalog) -> Any:
@@ -295,14 +296,10 @@ def _split_words(text: str, at: Location) -> list[tuple[int, int]]:
     closing: list[str] = []  # the ends of the open templates, innermost last
     index = 0
     while index < len(text):
-        pair, char = text[index : index + 2], text[index]
+        char = text[index]
         step = 1
-        if closing and pair == closing[-1]:
-            closing.pop()
-            step = 2
-        elif pair in _CLOSING and closing[-1:] != ["#}"]:
-            closing.append(_CLOSING[pair])
-            step = 2
+        if delimiter_length := _follow_templates(text, index, closing):
+            step = delimiter_length
         elif not closing:
             if char == "\\":
                 step = 2
@@ -329,3 +326,18 @@ def _split_words(text: str, at: Location) -> list[tuple[int, int]]:
     if start is not None:
         words.append((start, len(text)))
     return words
+
+
+def _follow_templates(text: str, index: int, closing: list[str]) -> int:
+    """Update the open templates at a position. Return the length of the delimiter there, or 0."""
+    pair = text[index : index + 2]
+    if pair[0] == "{" and (end_of_raw := _END_OF_RAW.match(text, index)):
+        closing.clear()  # Braces in a raw block are text, and need no end.
+        return len(end_of_raw[0])
+    if closing and pair == closing[-1]:
+        closing.pop()
+        return 2
+    if pair in _CLOSING and closing[-1:] != ["#}"]:
+        closing.append(_CLOSING[pair])
+        return 2
+    return 0
