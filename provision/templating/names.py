@@ -14,7 +14,7 @@ from provision.located import VaultText
 from provision.templating.escapes import QuietEnvironment
 from provision.templating.once import once
 from provision.templating.purity import Purity, purity_of
-from provision.templating.values import has_markers, is_template
+from provision.templating.values import RenderedList, has_markers, is_template
 
 Part = str | tuple[str, ...]
 """Literal text, or the name of a variable and the attributes that follow it."""
@@ -80,7 +80,7 @@ def names_used(value: Any, conditions: Iterable[Any] = ()) -> frozenset[str] | N
         return None if isinstance(value, VaultText) else names_in(str(value))
     if isinstance(value, dict):
         value = value.values()
-    elif not isinstance(value, (list, tuple)):
+    elif not isinstance(value, (list, tuple)) or type(value) is RenderedList:
         return _NO_NAMES
     return _union(map(names_used, value)) if value else _NO_NAMES
 

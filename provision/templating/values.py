@@ -24,6 +24,12 @@ OMIT: Final = Omit()
 """The value of the variable ``omit``. Parameters and list items with this value are dropped."""
 
 
+class RenderedList(list[Any]):
+    """A list that is known to contain no template, so that nothing has to search it."""
+
+    __slots__ = ()
+
+
 def has_markers(text: str) -> bool:
     """Return whether text contains template syntax."""
     return "{" in text and ("{{" in text or "{%" in text or "{#" in text)
@@ -58,7 +64,7 @@ def unsafe(value: Any) -> Any:
             if type(item) is not str and (marked := unsafe(item)) is not item
         }
         return {**value, **marked_items} if marked_items else value
-    if isinstance(value, list | tuple):
+    if isinstance(value, list | tuple) and type(value) is not RenderedList:
         items = [item if type(item) is str else unsafe(item) for item in value]
         return value if all(new is old for new, old in zip(items, value, strict=True)) else items
     return value

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -18,6 +18,9 @@ from provision.playbook.model import Play
 
 Notifications = Mapping[int, list[str]]
 """Handler names by the section that notified them. Sections count from the end of the play."""
+
+# The key under which a line of the file has its handlers. After a run, only the first is left.
+_REPLACE, _ADD, _REMOVE = "notified", "added", "removed"
 
 
 def play_key(play: Play) -> str:
@@ -45,10 +48,10 @@ class PendingHandlers:
         self._file = file
         self._forget = forget
         self._writes = file is not None and not read_only
-        self._pending: dict[tuple[str, str], dict[int, list[str]]] = {}
+        self._pending: dict[tuple[str, str], dict[int, dict[str, None]]] = {}
         self.write_error: str | None = None
-        for play, host, notifications in _read(file):
-            self._set(play, host, notifications)
+        for play, host, change, notifications in _read(file):
+            self._apply(play, host, change, notifications)
 
     def resume(self, play: str, host: str) -> dict[int, list[str]]:
         """Return the handlers that earlier runs left for a host at the start of a play."""
@@ -61,9 +64,15 @@ class PendingHandlers:
         """Replace the pending handlers of a host in a play."""
         if not notifications and (play, host) not in self._pending:
             return
-        self._set(play, host, notifications)
-        if self._writes:
-            self._append(_line(play, host, notifications))
+        self._change(play, host, _REPLACE, notifications)
+
+    def add(self, play: str, host: str, section: int, names: Iterable[str]) -> None:
+        """Add to the pending handlers of a host in a play."""
+        self._change(play, host, _ADD, {section: list(names)})
+
+    def remove(self, play: str, host: str, section: int, names: Iterable[str]) -> None:
+        """Remove handlers that have run."""
+        self._change(play, host, _REMOVE, {section: list(names)})
 
     def names(self) -> dict[tuple[str, str], list[str]]:
         """Return the names of all pending handlers by play and host."""
@@ -84,14 +93,29 @@ class PendingHandlers:
                 for folder in list(file.parents)[:2]:
                     folder.rmdir()
                 return
-            lines = (_line(*key, names) for key, names in self._pending.items())
+            lines = (_line(*key, _REPLACE, names) for key, names in self._pending.items())
             whole_file.write(file, "".join(lines))
 
-    def _set(self, play: str, host: str, notifications: Notifications) -> None:
-        if notifications:
-            self._pending[play, host] = {s: list(names) for s, names in notifications.items()}
-        else:
-            self._pending.pop((play, host), None)
+    def _change(self, play: str, host: str, change: str, notifications: Notifications) -> None:
+        self._apply(play, host, change, notifications)
+        if self._writes:
+            self._append(_line(play, host, change, notifications))
+
+    def _apply(self, play: str, host: str, change: str, notifications: Notifications) -> None:
+        sections = self._pending.setdefault((play, host), {})
+        if change == _REPLACE:
+            sections.clear()
+        for section, names in notifications.items():
+            pending = sections.setdefault(section, {})
+            for name in names:
+                if change == _REMOVE:
+                    pending.pop(name, None)
+                else:
+                    pending[name] = None
+            if not pending:
+                del sections[section]
+        if not sections:
+            del self._pending[play, host]
 
     def _append(self, line: str) -> None:
         assert self._file is not None
@@ -108,12 +132,12 @@ def _open_private(path: Path) -> int:
     return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
 
 
-def _line(play: str, host: str, notifications: Notifications) -> str:
-    entry = {"play": play, "host": host, "notified": {str(s): n for s, n in notifications.items()}}
-    return json.dumps(entry) + "\n"
+def _line(play: str, host: str, change: str, notifications: Mapping[int, Iterable[str]]) -> str:
+    sections = {str(section): list(names) for section, names in notifications.items()}
+    return json.dumps({"play": play, "host": host, change: sections}) + "\n"
 
 
-def _read(file: Path | None) -> Iterator[tuple[str, str, dict[int, list[str]]]]:
+def _read(file: Path | None) -> Iterator[tuple[str, str, str, Notifications]]:
     """Yield the file's entries. Skip lines that a crash or an editor left unreadable."""
     if file is None:
         return
@@ -124,5 +148,6 @@ def _read(file: Path | None) -> Iterator[tuple[str, str, dict[int, list[str]]]]:
     for line in lines:
         with suppress(ValueError, KeyError, TypeError, AttributeError):
             entry: Any = json.loads(line)
-            names = {int(s): [str(name) for name in n] for s, n in entry["notified"].items()}
-            yield str(entry["play"]), str(entry["host"]), names
+            (change,) = entry.keys() & {_REPLACE, _ADD, _REMOVE}
+            names = {int(s): [str(name) for name in n] for s, n in entry[change].items()}
+            yield str(entry["play"]), str(entry["host"]), change, names

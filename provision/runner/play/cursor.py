@@ -182,6 +182,16 @@ class Cursor:
             pending[self.section] = list(dict.fromkeys(names))
         return pending
 
+    def is_pending(self, notification: str) -> bool:
+        """Return whether a handler of a notification has yet to run."""
+        handlers = self.handlers.for_notification(notification)
+        return notification in self.notified or any(task.id in self._due for task in handlers)
+
+    @property
+    def has_due_handlers(self) -> bool:
+        """Whether a flush has handlers left."""
+        return bool(self._due)
+
     @property
     def section(self) -> int:
         """The host's current section, counted from the end: -1 is the last."""

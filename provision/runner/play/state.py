@@ -367,15 +367,25 @@ class PlayState:
         """Save a host's notified handlers, in case the run ends before they have run.
 
         Parameters:
-            notified: Handlers that the current task notifies.
+            notified: Handlers that the current task notifies. Only these are then written.
         """
-        cursor = self.cursors[host]
-        pending = cursor.pending_handlers()
-        if notified:
-            names = pending.setdefault(cursor.section, [])
-            names += [name for name in notified if name not in names]
+        cursor, key = self.cursors[host], play_key(self.play)
         with self.run.lock:
-            self.run.pending_handlers.save(play_key(self.play), host, pending)
+            if notified:
+                self.run.pending_handlers.add(key, host, cursor.section, notified)
+            else:
+                self.run.pending_handlers.save(key, host, cursor.pending_handlers())
+
+    def save_finished_handler(self, host: str, handler: Task) -> None:
+        """Save that a host has run a handler, so that no later run repeats it."""
+        cursor = self.cursors[host]
+        if not cursor.has_due_handlers:
+            self.save_pending_handlers(host)
+            return
+        names = self.handlers.notifications_of(handler)
+        finished = [name for name in names if not cursor.is_pending(name)]
+        with self.run.lock:
+            self.run.pending_handlers.remove(play_key(self.play), host, cursor.section, finished)
 
 
 def _gather_facts_task(play: Play) -> Task:

@@ -142,7 +142,7 @@ class Strategy(ABC):
         cursor.notified.extend(name for name in outcome.notify if name not in cursor.notified)
         cursor.advance()
         if step.handler:
-            self.play.save_pending_handlers(host)
+            self.play.save_finished_handler(host, step.task)
         if outcome.included:
             cursor.include(step, outcome.included)
         if outcome.meta is not None:

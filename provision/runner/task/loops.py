@@ -15,6 +15,7 @@ from provision.runner.outcome import Result
 from provision.templating import OMIT, Scope, Templar, is_template, look_up
 from provision.templating.lazy import finalize, wrap
 from provision.templating.undefined import Undefined
+from provision.templating.values import RenderedList
 
 _HINTS: dict[type, str] = {
     dict: 'write loop: "{{ variable | dict2items }}" to loop over a dictionary',
@@ -52,7 +53,7 @@ def items_of(task: Task, scope: Scope, templar: Templar) -> list[Item]:
     """
     loop = task.loop
     assert loop is not None
-    values = _values(task, loop, scope, templar)
+    values = RenderedList(_values(task, loop, scope, templar))
     loop = _with_rendered_control(loop, scope, templar, task.at)
     return [_item(loop, values, number) for number in range(len(values))]
 
@@ -129,7 +130,7 @@ def _item(loop: Loop, values: Sequence[Any], number: int) -> Item:
             "length": len(values),
         }
         if loop.extended_allitems:
-            extended["allitems"] = list(values)
+            extended["allitems"] = values
         if number:
             extended["previtem"] = values[number - 1]
         if number < last:
