@@ -1,8 +1,9 @@
-"""Notice when sudo or su would give a new process other groups, limits or variables."""
+"""Notice when a new login, sudo or su would start a process that differs from the agent."""
 
 from __future__ import annotations
 
 import os
+import sys
 import time
 from typing import Any, Dict, Iterable, List, Optional, Tuple
 
@@ -19,6 +20,10 @@ _SETTINGS = (
 _PROFILES = (
     *("/etc/profile", "/etc/profile.d", "/etc/bash.bashrc", "/etc/bashrc", "/etc/zsh"),
     *("~/.profile", "~/.bash_profile", "~/.bash_login", "~/.bashrc", "~/.zshenv", "~/.zprofile"),
+)
+_READ_AT_START = (
+    *("/etc/localtime", "/etc/nsswitch.conf"),
+    *("~/.bashrc", "~/.zshenv"),  # These shells read them even for a command of sshd.
 )
 
 _Version = Optional[Tuple[int, int, int]]
@@ -68,6 +73,29 @@ class _Files:
             return False
         self._last_seen = current if _are_settled(current) else []
         return versions(self._paths) != self._versions
+
+
+class ProcessState:
+    """What this process has loaded or inherited at its start, and cannot read again."""
+
+    def __init__(self) -> None:
+        self._folder = _working_folder()
+        # The agent imports its own modules and Python's library only when it needs them.
+        self._files = _Files([__file__, sys.executable, os.__file__, *_READ_AT_START])
+        self._is_outdated = False
+
+    def is_outdated(self, *, looks_again: bool) -> bool:
+        """Return whether a new process could differ from this one. Once true, it stays true."""
+        if looks_again and not self._is_outdated:
+            self._is_outdated = self._files.have_changed() or _working_folder() != self._folder
+        return self._is_outdated
+
+
+def _working_folder() -> Optional[str]:
+    try:
+        return os.getcwd()
+    except OSError:  # It has been removed.
+        return None
 
 
 class LoginState:

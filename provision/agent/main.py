@@ -21,7 +21,7 @@ from typing import Any, Callable, Deque, Dict, Iterator, Optional, Tuple, Union
 
 from provision.agent import catalog, facts, other_agents, process, protocol, temporary_files
 from provision.agent.incoming import CHUNK, STREAMED_SIZE, IncomingContent
-from provision.agent.login_state import LoginState
+from provision.agent.login_state import LoginState, ProcessState
 from provision.agent.spec import ArgumentError
 from provision.agent.task import ModuleFailed, ModuleTask, collect_warnings
 
@@ -90,6 +90,7 @@ class Outbox:
 
 
 SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
+_RUN_USERS_PROGRAMS = ("command", "shell", "foreign")
 MAX_BROKEN_CHAINS = 256
 """How many broken chains are remembered. Delegated tasks of several hosts can interleave."""
 END_OTHERS_TIMEOUT = 30.0
@@ -145,6 +146,8 @@ class Agent:
         self._queue: queue.Queue[Tuple[Dict[str, Any], Blob]] = queue.Queue()
         self._broken_chains: Deque[int] = collections.deque(maxlen=MAX_BROKEN_CHAINS)
         self._login = LoginState()
+        self._process = ProcessState()
+        self._is_closing = False
         self._others_ended = threading.Event()
 
     def serve(self) -> None:
@@ -158,6 +161,8 @@ class Agent:
         threading.Thread(target=self._read, daemon=True).start()
         while True:
             message, blob = self._queue.get()
+            if self._is_closing:  # Another thread waits for the programs to end.
+                self.close()
             if "id" not in message:
                 _reap_children()
                 self.close()
@@ -178,12 +183,15 @@ class Agent:
         self._outbox.send(protocol.encode(message, blob), more)
 
     def close(self) -> None:
-        """Kill all programs, remove temporary files and exit. Does not return."""
+        """End all programs, remove temporary files and exit. Does not return."""
+        self._is_closing = True
+        process.ask_to_end()
         process.kill_all(closing=True)
         if self._scratch:
-            import shutil  # takes 5 ms, and few agents need it
+            with contextlib.suppress(ImportError):  # A task has removed Python's library.
+                import shutil  # takes 5 ms, and few agents need it
 
-            shutil.rmtree(self._scratch, ignore_errors=True)
+                shutil.rmtree(self._scratch, ignore_errors=True)
         temporary_files.remove_all()  # last, because the module still runs
         os._exit(0)
 
@@ -225,7 +233,7 @@ class Agent:
         if chain in self._broken_chains:
             self.send({"id": number, "dropped": True}, more=not self._queue.empty())
             return
-        if "become" in message and self._login.is_outdated(message["become"]["profiles"]):
+        if self._is_outdated(message):
             self.send({"id": number, "outdated": True}, more=not self._queue.empty())
             return
         emit = None
@@ -248,6 +256,11 @@ class Agent:
                 self._broken_chains.append(chain)
             text = "the module's result cannot be sent: {}".format(error)
             self.send({"id": number, "error": {"kind": "crash", "message": text}})
+
+    def _is_outdated(self, message: Dict[str, Any]) -> bool:
+        if self._process.is_outdated(looks_again="as_new_login" in message):
+            return True
+        return "become" in message and self._login.is_outdated(message["become"]["profiles"])
 
     def _run(
         self, message: Dict[str, Any], blob: Blob, emit: Optional[Callable[[str], None]]
@@ -358,7 +371,7 @@ def _run_module(
         check=check,
         diff=bool(message.get("diff")),
         blob=blob,
-        env=message.get("env"),
+        env=_with_locale(message["module"], message.get("env") or {}),
         emit=emit,
         as_ansible="as_ansible" in message,
         nothing_pending="nothing_pending" in message,
@@ -380,6 +393,17 @@ def _run_module(
     if warnings:
         result = dict(result, warnings=[*result.get("warnings", ()), *warnings])
     return {"result": result}, task.reply_blob
+
+
+def _with_locale(module: str, variables: Dict[str, str]) -> Dict[str, str]:
+    """Let a task choose the locale of the user's own programs, which LC_ALL would overrule.
+
+    The other modules keep it, because they read the messages of the programs that they run.
+    """
+    chooses_locale = any(name == "LANG" or name.startswith("LC_") for name in variables)
+    if chooses_locale and module in _RUN_USERS_PROGRAMS:
+        return {"LC_ALL": "", **variables}
+    return variables
 
 
 @contextlib.contextmanager

@@ -25,10 +25,16 @@ A background process may keep them open.
 SHOW_PROGRAM_AFTER = 2.0
 """Seconds without output after which the program's name appears in the live output."""
 
+GRACE = 1.5
+"""Seconds for which a program may clean up after SIGTERM. The controller waits a little longer."""
+
 _running: Set[int] = set()
 # Re-entrant, because a signal handler may need it while the interrupted code holds it.
 _lock = threading.RLock()
 _closing = False
+_ending: List[int] = []
+_ending_groups: List[int] = []
+_ending_until: Optional[float] = None
 
 
 def run(
@@ -62,6 +68,8 @@ def _start(
 ) -> subprocess.Popen[bytes]:
     shell = isinstance(command, str)
     environment: Dict[str, str] = dict(os.environ, **env)
+    if environment.get("LC_ALL") == "":  # It means the same, but some programs test for the name.
+        del environment["LC_ALL"]
     with _lock:
         if _closing:
             raise OSError("the agent is closing")
@@ -192,6 +200,45 @@ def _feed(selector: selectors.BaseSelector, child: subprocess.Popen[bytes], data
         selector.unregister(child.stdin)
         child.stdin.close()
     return data[written:]
+
+
+def ask_to_end() -> None:
+    """Send SIGTERM to the running programs and their descendants, and wait a moment for them.
+
+    No more programs start afterward. A second call sends no signal, which would cancel a cleanup.
+    """
+    global _closing, _ending_until
+    with _lock:
+        _closing = True
+        if _ending_until is None:
+            _ending_until = time.monotonic() + GRACE
+            _ending_groups.extend(_running)
+            _ending.extend(_descendants(os.getpid()) if _ending_groups else ())
+            for group in _ending_groups:
+                with contextlib.suppress(OSError):
+                    os.killpg(group, signal.SIGTERM)
+            for pid in _ending:
+                with contextlib.suppress(OSError):
+                    if os.getpgid(pid) not in _ending_groups:
+                        os.kill(pid, signal.SIGTERM)
+    while any(map(_is_running, _ending)) and time.monotonic() < _ending_until:
+        time.sleep(POLL_FIRST)
+    # Those whose parents have ended are no descendants any more.
+    for group in _ending_groups:
+        kill_group(group)
+    _kill([pid for pid in _ending if _is_running(pid)])
+
+
+def _is_running(pid: int) -> bool:
+    try:
+        os.kill(pid, 0)
+    except OSError:
+        return False
+    try:
+        with open("/proc/{}/stat".format(pid), "rb") as file:
+            return file.read().rpartition(b")")[2].split()[0] != b"Z"
+    except (OSError, IndexError):  # The system has no /proc.
+        return True
 
 
 def kill_all(closing: bool = False) -> None:

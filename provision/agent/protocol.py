@@ -8,7 +8,8 @@ Controller to agent:
      "timeout": 300.0 or null, "env": {...},            blob: content for copy and the like
      "stream": true to get output while the module runs,
      "chain": 3, if it was sent before the results of earlier requests were known,
-     "become": {"profiles": false}, if the controller replaces an outdated agent,
+     "become": {"profiles": false}, to answer "outdated" if sudo or su would start another agent,
+     "as_new_login": true, to answer "outdated" if a new login would,
      "as_ansible": true, "nothing_pending": true, see ``ModuleTask``,
      "others": true, if other users have agents on the node,
      "last": true to end the agent after the answer}

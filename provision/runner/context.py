@@ -199,6 +199,7 @@ class TaskContext:
             job_directory=self.job_directory,
             as_ansible=self.run.options.as_ansible,
             nothing_pending=self.nothing_pending,
+            as_new_login=True,
         )
 
     def result_of(self, reply: Reply) -> Result:

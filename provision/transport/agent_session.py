@@ -34,7 +34,7 @@ END_TIMEOUT = 10.0
 
 
 class Outdated(Exception):
-    """The agent has not run a request, because its user has changed since it started."""
+    """The agent has not run a request, because a new one would differ from it."""
 
 
 @dataclass(eq=False, repr=False)
@@ -65,6 +65,7 @@ class AgentSession:
             that a new session does not reuse the connection.
         fields: returns more fields for a request; see ``protocol``.
         end_others: ends the idle agents of other users on the node.
+        is_replaceable: the caller handles ``Outdated``.
     """
 
     def __init__(
@@ -78,7 +79,9 @@ class AgentSession:
         *,
         fields: Callable[[], dict[str, Any]] = dict,
         end_others: Callable[[], None] = lambda: None,
+        is_replaceable: bool = False,
     ) -> None:
+        self._is_replaceable = is_replaceable
         self._fields = fields
         self._end_others = end_others
         self._target = target
@@ -276,7 +279,7 @@ class AgentSession:
         if "end_others" in message:
             self._begin_ending_others(number)
             return
-        if "outdated" in message and "become" in self._fields():
+        if "outdated" in message and self._is_replaceable:
             self._settle(number, Outdated())
             return
         if "output" not in message:
@@ -370,6 +373,8 @@ def request_head(number: int, request: Request, *, is_last: bool = False, **fiel
         message["as_ansible"] = True
     if request.nothing_pending:
         message["nothing_pending"] = True
+    if request.as_new_login:
+        message["as_new_login"] = True
     if is_last:
         message["last"] = True
     return protocol.head(message, len(request.blob))

@@ -10,6 +10,7 @@ import signal
 import socket
 import subprocess
 from collections.abc import Sequence
+from pathlib import Path
 
 from provision import processes
 from provision.errors import PythonMissing, TaskFailed
@@ -59,6 +60,9 @@ class LocalConnection:
         self.alive = True
 
     def start(self, argv: Sequence[str]) -> LocalChannel:
+        folder = self._target.directory
+        if folder is not None and not Path(folder).is_dir():  # A task has removed it.
+            folder = None
         ours, theirs = socket.socketpair()
         try:
             with theirs:
@@ -68,7 +72,7 @@ class LocalConnection:
                     stdin=end,
                     stdout=end,
                     stderr=end,
-                    cwd=self._target.directory,
+                    cwd=folder,
                     mode="detached",  # The agent ends by itself when its connection closes.
                 )
         except OSError as error:

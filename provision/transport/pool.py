@@ -14,12 +14,12 @@ from provision.errors import Unreachable, UsageError
 from provision.transport import docker_exec, kept_login, openssh
 from provision.transport.agent_session import AgentSession
 from provision.transport.become import TerminalRequired, elevate, reads_profiles, with_terminal
-from provision.transport.become_session import BecomeSession
 from provision.transport.channel import Channel, Connection
 from provision.transport.local import LocalConnection
 from provision.transport.multiplexing import KeyFileIsOpen, OpenSshConnection
 from provision.transport.payload import payload
 from provision.transport.raw import run_raw
+from provision.transport.renewed_session import RenewedSession
 from provision.transport.startup import Inbox, StartUp
 from provision.transport.target import Become, Target
 
@@ -131,12 +131,10 @@ class SessionPool:
         self._gate = _Gate()
         self._gate.decide(refused=False)
         self._connections: Shelf[Connection] = Shelf()
-        self._sessions: Shelf[AgentSession | BecomeSession | OneShotSession] = Shelf()
-        self._become_sessions: dict[str, dict[tuple[Target, Become], BecomeSession]] = {}
+        self._sessions: Shelf[RenewedSession | OneShotSession] = Shelf()
+        self._become_sessions: dict[str, dict[tuple[Target, Become], RenewedSession]] = {}
 
-    def get(
-        self, target: Target, become: Become | None = None
-    ) -> AgentSession | BecomeSession | OneShotSession:
+    def get(self, target: Target, become: Become | None = None) -> RenewedSession | OneShotSession:
         """Return the session for this target and user.
 
         Raises:
@@ -156,10 +154,10 @@ class SessionPool:
 
     def _open(
         self, connection: Connection, target: Target, become: Become | None
-    ) -> AgentSession | BecomeSession:
+    ) -> RenewedSession:
         on_node = self._on_node(connection)
         own_fields = {"become": {"profiles": reads_profiles(become)}} if become else {}
-        session: BecomeSession | None = None
+        session: RenewedSession | None = None
 
         def fields() -> dict[str, Any]:
             others = (other for other in on_node.copy().values() if other is not session)
@@ -174,14 +172,15 @@ class SessionPool:
                 connection.close,
                 fields=fields,
                 end_others=lambda: self._end_idle_agents(connection),
+                is_replaceable=True,
             )
 
-        if become is None:
-            return start()
-        session = on_node[target, become] = BecomeSession(connection, start)
+        session = RenewedSession(connection, start)
+        if become is not None:
+            on_node[target, become] = session
         return session
 
-    def _on_node(self, connection: Connection) -> dict[tuple[Target, Become], BecomeSession]:
+    def _on_node(self, connection: Connection) -> dict[tuple[Target, Become], RenewedSession]:
         """Return the sessions through sudo or su of all hosts and logins with this address."""
         return self._become_sessions.setdefault(connection.where.partition("@")[2], {})
 

@@ -30,6 +30,7 @@ class Request:
         job_directory: run the module in the background for at most ``timeout``. The reply only says
             that it has started, and a file in this folder receives the result.
         as_ansible, nothing_pending: see ``provision.agent.task.ModuleTask``.
+        as_new_login: replace the agent first if its code, its Python or its folder has changed.
     """
 
     module: str
@@ -44,6 +45,7 @@ class Request:
     job_directory: str | None = None
     as_ansible: bool = False
     nothing_pending: bool = False
+    as_new_login: bool = False
 
 
 class Reply(NamedTuple):

@@ -1,4 +1,4 @@
-"""Sessions through sudo or su, with the same results as if each request had its own process."""
+"""Sessions with the same results as if each request had its own process."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from provision.transport.session import Reply, Request
 from provision.transport.target import Target
 
 
-class BecomeSession:
-    """Implements ``session.Session`` with an agent that is replaced when its user changes.
+class RenewedSession:
+    """Implements ``session.Session`` with an agent that is replaced when it is outdated.
 
     An outdated agent refuses all further requests, so its successor gets them in the same order.
 
