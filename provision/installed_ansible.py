@@ -14,9 +14,12 @@ import sys
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from provision.extras import install_command
+
+OLDEST_FOLLOWED, NEWEST_FOLLOWED = (2, 19), (2, 22)
+"""The releases of ansible-core that provision follows, and is tested with."""
 
 _VERSION = r"^__version__ = ['\"]([^'\"]+)"
 
@@ -31,6 +34,11 @@ class InstalledAnsible(NamedTuple):
 
     core: Path
     version: str
+
+    @property
+    def release(self) -> tuple[int, ...]:
+        """Return the first two numbers of the version."""
+        return tuple(map(int, re.findall(r"\d+", self.version)[:2]))
 
     @property
     def site(self) -> Path:
@@ -61,6 +69,34 @@ def installed_ansible() -> InstalledAnsible | None:
             version = re.search(_VERSION, release, re.MULTILINE)
             return InstalledAnsible(core, version[1] if version else "0.0")
     return None
+
+
+def followed_version() -> dict[str, Any]:
+    """Return ``ansible_version``: the installed ansible-core's, within the followed releases."""
+    installed = installed_ansible()
+    if installed is None or installed.release > NEWEST_FOLLOWED:
+        return version_fields(*NEWEST_FOLLOWED)
+    if installed.release < OLDEST_FOLLOWED:
+        return version_fields(*OLDEST_FOLLOWED)
+    return version_fields(*map(int, re.findall(r"\d+", installed.version)[:3]))
+
+
+def version_fields(major: int, minor: int, revision: int = 0) -> dict[str, Any]:
+    """Return a version in the form of ``ansible_version``."""
+    text = f"{major}.{minor}.{revision}"
+    return {"full": text, "major": major, "minor": minor, "revision": revision, "string": text}
+
+
+def untested_warning() -> str | None:
+    """Return a warning if the installed ansible-core is newer than those that are tested."""
+    installed = installed_ansible()
+    if installed is None or installed.release <= NEWEST_FOLLOWED:
+        return None
+    newest = ".".join(map(str, NEWEST_FOLLOWED))
+    return (
+        f"ansible-core {installed.version} is newer than {newest}, the newest release that "
+        f"provision is tested with; if its modules or plugins fail, install ansible-core {newest}"
+    )
 
 
 def _candidates() -> Iterator[Path]:

@@ -79,9 +79,10 @@ class VaultText(LocatedStr):
 
 
 class DecryptedText(LocatedStr):
-    """The decrypted text of a ``!vault`` value."""
+    """The decrypted text of a ``!vault`` value, and that value as ``ciphertext``."""
 
-    __slots__ = ()
+    __slots__ = ("ciphertext",)
+    ciphertext: str
 
 
 class Ciphertext(LocatedStr):

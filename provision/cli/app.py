@@ -262,8 +262,10 @@ def _explain_unexpected_error(error: Exception) -> tuple[str, str]:
             "this machine ran out of memory",
             "give provision more memory, or use smaller files, loops or inventories",
         )
+    ansible = getattr(sys.modules.get("ansible.release"), "__version__", None)
+    circumstance = f" with ansible-core {ansible}" if ansible else ""
     return (
-        f"provision has a bug: {type(error).__name__}: {error}",
+        f"provision has a bug{circumstance}: {type(error).__name__}: {error}",
         "run the command again with -vvv, and report its output",
     )
 

@@ -210,7 +210,8 @@ _IRRELEVANT_BY_SECTION = {
     "defaults": """agnostic_become_prompt command_warnings cow_selection cowpath
         cowsay_enabled_stencils executable internal_poll_interval local_tmp localhost_warning
         module_compression nocows pipelining poll_interval retry_files_save_path
-        show_task_path_on_failure syslog_facility use_persistent_connections""",
+        show_task_path_on_failure syslog_facility use_persistent_connections
+        worker_session_isolation""",
     "connection": "pipelining",
     "ssh_connection": """control_path control_path_dir pipelining scp_if_ssh sftp_batch_mode
         transfer_method usetty""",
@@ -228,9 +229,11 @@ _FIXED_VALUES = {
     "check_mode_markers": "false",
     "devel_warning": "false",
     "display_args_to_stdout": "false",
+    "display_included_hosts": "true",
     "display_traceback": "never",
     "error_on_undefined_vars": "true",
     "inject_facts_as_vars": "true",
+    "inject_invocation": "false",
     "jinja2_native": "true",
     "keep_remote_files": "false",
     "retry_files_enabled": "false",
@@ -247,7 +250,7 @@ _OTHER_VARIABLES = """action_warnings admin_users
     color_debug color_deprecate color_diff_add color_diff_lines color_diff_remove color_error
     color_highlight color_included color_ok color_skip color_unreachable color_verbose color_warn
     common_remote_group connection_plugins devel_warning diff_context display_args_to_stdout
-    display_traceback enable_task_debugger
+    display_included_hosts display_traceback enable_task_debugger inject_invocation
     error_on_undefined_vars facts_modules filter_plugins hash_behaviour home host_pattern_mismatch
     inject_fact_vars invalid_task_attribute_failed inventory_any_unparsed_is_failed inventory_cache
     inventory_cache_connection inventory_cache_plugin inventory_cache_plugin_prefix

@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from provision.errors import TemplateError
+from provision.installed_ansible import followed_version
 from provision.inventory import Inventory
-from provision.playbook.context import ANSIBLE_VERSION
 from provision.playbook.model import Block, Node, Play, Playbook, Task
 from provision.runner.play.keywords import play_scope, render_keywords
 from provision.runner.play.tags import are_selected, names_of
@@ -39,7 +39,7 @@ class Listing:
         """Print the requested lists for each play."""
         if tags and not (self.tags or self.skip_tags):
             self.tags = ("all", "never")
-        variables = {"groups": self.inventory.groups_map(), "ansible_version": ANSIBLE_VERSION}
+        variables = {"groups": self.inventory.groups_map(), "ansible_version": followed_version()}
         for playbook in playbooks:
             click.echo(f"\nplaybook: {playbook.path}")
             for number, parsed_play in enumerate(playbook.plays, 1):

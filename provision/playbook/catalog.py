@@ -24,6 +24,11 @@ INCLUDES = ("include_tasks", "include_role")
 
 _FILE = Param("file", "The task file, relative to the file that names it.", required=True)
 _APPLY = Param("apply", "Keywords for all included tasks.", type="dict")
+_RESCUABLE = Param(
+    "rescuable",
+    "true: a role that cannot be loaded fails the task. false: it ends the run.",
+    type="bool",
+)
 _ROLE_PARAMS = (
     Param("name", "The role.", required=True, aliases=("role",)),
     Param("tasks_from", "The task file to use instead of main."),
@@ -61,7 +66,7 @@ STATEMENTS: tuple[Spec, ...] = (
     Spec(
         "include_role",
         "Run a role that is chosen when the task runs.",
-        params=(*_ROLE_PARAMS, _APPLY),
+        params=(*_ROLE_PARAMS, _APPLY, _RESCUABLE),
     ),
     Spec(
         "import_playbook",

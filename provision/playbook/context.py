@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from provision.errors import DataError, Location, PlaybookError, TemplateError
+from provision.installed_ansible import NEWEST_FOLLOWED, followed_version, version_fields
 from provision.located import LocatedDict, LocatedStr, load_yaml, location_of
 from provision.playbook.catalog import Catalog
 from provision.playbook.errors import ErrorCollector
@@ -20,14 +21,8 @@ from provision.templating import Templar
 ReadYaml = Callable[[Path], Any]
 """Reads a YAML file or raises DataError. The runner passes one that also decrypts vault files."""
 
-ANSIBLE_VERSION = {
-    "full": "2.19.0",
-    "major": 2,
-    "minor": 19,
-    "revision": 0,
-    "string": "2.19.0",
-}
-"""The version of Ansible whose semantics provision follows. Roles check it."""
+ANSIBLE_VERSION = version_fields(*NEWEST_FOLLOWED)
+"""The variable ``ansible_version`` if no ansible-core is installed."""
 
 
 class TaskListContext(NamedTuple):
@@ -132,7 +127,7 @@ class LoadState:
 
 def playbook_variables(folder: Path) -> dict[str, Any]:
     """Return the magic variables that are known before anything runs."""
-    return {"playbook_dir": str(folder.absolute()), "ansible_version": ANSIBLE_VERSION}
+    return {"playbook_dir": str(folder.absolute()), "ansible_version": followed_version()}
 
 
 def render_name(

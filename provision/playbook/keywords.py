@@ -30,7 +30,6 @@ class Keyword(NamedTuple):
         levels: where the keyword can be used.
         doc: one sentence for the documentation.
         read: checks and normalizes the value.
-        instead: what to do instead, for a keyword of Ansible that provision does not support.
         setting: whether tasks inherit the keyword (it is a field of ``Settings``).
     """
 
@@ -38,13 +37,12 @@ class Keyword(NamedTuple):
     levels: tuple[Level, ...]
     doc: str
     read: Reader = values.anything
-    instead: str | None = None
     setting: bool = False
 
     @property
     def needs_value(self) -> bool:
         """Return whether a missing value is an error. If not, an empty keyword is ignored."""
-        return self.instead is not None or self.name in _NEVER_EMPTY
+        return self.name in _NEVER_EMPTY
 
 
 _NEVER_EMPTY = frozenset(
@@ -57,10 +55,6 @@ _NEVER_EMPTY = frozenset(
 
 def _shared(name: str, read: Reader, doc: str, levels: tuple[Level, ...] = _SHARED) -> Keyword:
     return Keyword(name, levels, doc, read, setting=True)
-
-
-def _unsupported(name: str, levels: tuple[Level, ...], doc: str, instead: str) -> Keyword:
-    return Keyword(name, levels, doc, instead=instead)
 
 
 _INHERITED = (
@@ -139,6 +133,11 @@ _PLAY_ONLY = (
         values.number,
     ),
     Keyword("force_handlers", _PLAY, "Run notified handlers even after a failure.", values.boolean),
+    Keyword(
+        "validate_argspec",
+        _PLAY,
+        "Check variables against PLAYBOOK.meta.yml: true, or the name of a specification.",
+    ),
     Keyword("vars_files", _PLAY, "Files of variables.", values.file_choices),
     Keyword("vars_prompt", _PLAY, "Variables to prompt for.", values.prompts),
     Keyword("roles", _PLAY, "Roles to run before the tasks.", values.sequence),
@@ -170,7 +169,12 @@ _TASK_ONLY = (
     Keyword(
         "loop_control", _TASK, "The loop's variable names, labels, and pauses.", values.mapping
     ),
-    Keyword("register", _TASK, "The variable to store the result in.", values.identifier),
+    Keyword(
+        "register",
+        _TASK,
+        "The variable to store the result in, or variables with expressions of _task.result.",
+        values.registration,
+    ),
     Keyword("until", _TASK, "Repeat until all of these conditions are true.", values.conditions),
     Keyword("retries", _TASK, "The maximum number of retries.", values.integer),
     Keyword("delay", _TASK, "Seconds between attempts.", values.number),
@@ -191,22 +195,12 @@ _TASK_ONLY = (
     Keyword("listen", ("handler",), "Topics that also notify this handler.", values.texts),
 )
 
-_NOT_SUPPORTED = (
-    _unsupported(
-        "validate_argspec",
-        _PLAY,
-        "Check the play's variables.",
-        "use an assert task, or a role's meta/argument_specs.yml",
-    ),
-)
-
 KEYWORDS: tuple[Keyword, ...] = (
     *_INHERITED,
     *_ALL_LEVELS,
     *_PLAY_ONLY,
     *_BLOCK_ONLY,
     *_TASK_ONLY,
-    *_NOT_SUPPORTED,
 )
 
 _BY_LEVEL: dict[Level, dict[str, Keyword]] = {
@@ -237,5 +231,5 @@ def keyword_hint(word: str, level: Level) -> str | None:
 
 
 def keywords_of(level: Level) -> dict[str, Keyword]:
-    """Return the keywords at a level by name, including those that are not supported."""
+    """Return the keywords at a level by name."""
     return _BY_LEVEL[level]

@@ -127,6 +127,8 @@ class Task:
         module: the action's name as written.
         args: the arguments as written. Text without a key is under the Spec's ``free_form``.
             For ``args: "{{ mapping }}"`` this is the template.
+        register, projections: the keyword ``register`` if it is a name, and if it is a mapping
+            from names to expressions.
         changed_when, failed_when, until: conditions that must all be true; None if not set.
         file: the task file or playbook that contains the task, for relative paths.
         apply: the settings that included tasks inherit: those around the include, its ``vars``,
@@ -146,6 +148,7 @@ class Task:
     role: Role | None = None
     loop: Loop | None = None
     register: str | None = None
+    projections: dict[str, Any] = field(default_factory=dict)
     until: Sequence[Any] | None = None
     retries: Any = None
     delay: Any = None
@@ -160,6 +163,11 @@ class Task:
     module: str = ""
     read_as: Callable[[str], Task] | None = None
     id: int = field(default_factory=lambda: next(task_ids))
+
+    @property
+    def registered_names(self) -> list[str]:
+        """Return the variables that ``register`` sets."""
+        return [self.register] if self.register else list(self.projections)
 
     @property
     def title(self) -> str:
@@ -208,6 +216,7 @@ class Play:
         roles: all roles of the play in order, including dependencies and imported roles.
         role_keys: the keys of roles that run only once per play (see ``roles.LoadedRole``).
         handlers: the handlers of ``roles:``, then the play's own, then those of imported roles.
+        validation: the task of ``validate_argspec``, which runs after the facts are gathered.
         occurrence: how many earlier plays of the playbook have the same file and name.
     """
 
@@ -233,6 +242,7 @@ class Play:
     order: str = "inventory"
     max_fail_percentage: Any = None
     force_handlers: Any = None
+    validation: Task | None = None
 
     placed = deprecation.attribute("role_keys")
 

@@ -19,6 +19,7 @@ from provision.playbook.context import (
 from provision.playbook.expressions import check_templates, is_template
 from provision.playbook.keywords import keywords_of
 from provision.playbook.model import Node, Play, Settings
+from provision.playbook.play_arguments import validation_task
 from provision.playbook.role_metadata import read_role_entry
 from provision.playbook.roles import RoleUse, add_to_play, read_role
 from provision.playbook.settings import (
@@ -38,7 +39,7 @@ _IMPORT_KEYS = ("name", "tags", "vars", "when")
 _NOT_COPIED_TO_FIELDS = frozenset(
     {
         *("collections", "debugger", "handlers", "name", "post_tasks", "pre_tasks", "roles"),
-        *("tasks", "vars"),
+        *("tasks", "validate_argspec", "vars"),
     }
 )
 """Keywords that are not fields of Play, or whose fields need more than the keyword's value."""
@@ -176,6 +177,8 @@ def _read_play(
         context = TaskListContext(file=path, settings=settings, handlers=handlers)
         return read_nodes(nodes, context, state, location_of(nodes) or at)
 
+    with state.errors.collect():
+        fields["validation"] = validation_task(data, path, settings, state, at)
     handlers = section("handlers", handlers=True)
     pre_tasks = section("pre_tasks")
     # Handlers of ``roles:`` come before the play's own, those of imported roles after them.

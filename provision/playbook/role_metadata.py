@@ -215,7 +215,7 @@ def validation_task(
     options = spec.get("options")
     if options is None:
         return None
-    _check_options(options, location_of(options) or at)
+    check_options(options, location_of(options) or at)
     description = str(spec.get("short_description") or "").strip()
     return Task(
         at=location_of(spec) or at,
@@ -237,7 +237,7 @@ def validation_task(
     )
 
 
-def _check_options(options: Any, at: Location) -> None:
+def check_options(options: Any, at: Location) -> None:
     """Check the declarations of variables in argument specs."""
     if not isinstance(options, LocatedDict):
         raise PlaybookError("options must be a mapping of variables", at=at)
@@ -262,4 +262,4 @@ def _check_options(options: Any, at: Location) -> None:
                     or f"supported: {', '.join(_OPTION_TYPES)}",
                 )
         if option.get("options") is not None:
-            _check_options(option["options"], key_location(option, "options", place))
+            check_options(option["options"], key_location(option, "options", place))

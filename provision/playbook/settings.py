@@ -58,12 +58,10 @@ def read_keyword(name: str, data: LocatedDict, level: Level, at: Location) -> An
     """Return the normalized value of a keyword in a mapping.
 
     Raises:
-        PlaybookError: the keyword is not supported, or its value has the wrong type.
+        PlaybookError: the value has the wrong type.
     """
     keyword = keywords_of(level)[name]
     place = key_location(data, name, at)
-    if keyword.instead is not None:
-        raise PlaybookError(f"'{name}' is not supported", at=place, hint=keyword.instead)
     value = data[name]
     return keyword.read(name, value, location_of(value) or place)
 

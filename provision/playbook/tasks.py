@@ -272,6 +272,12 @@ def _read_fields(
         if value is None:
             continue
         place = key_location(data, key, at)
+        if key == "register" and isinstance(value, dict):
+            for expression in value.values():
+                with state.errors.defer():
+                    check_condition(key, expression, place)
+            fields["projections"] = value
+            continue
         if key in _CONDITIONS:
             value = list(value)
             for condition in value:

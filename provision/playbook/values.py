@@ -97,6 +97,22 @@ def identifier(name: str, value: Any, at: Location) -> Any:
     raise PlaybookError(f"{name}: Invalid variable name '{value}'", at=at, hint=_NAME_HINT)
 
 
+def registration(name: str, value: Any, at: Location) -> Any:
+    """Read a variable's name, or a mapping from names to expressions."""
+    if not isinstance(value, dict):
+        return identifier(name, value, at)
+    for key, expression in value.items():
+        place = key_location(value, key, at)
+        identifier(name, key, place)
+        if isinstance(expression, str) and is_template(expression):
+            raise PlaybookError(
+                f"{name}: the value of {key} must be an expression, not a template",
+                at=place,
+                hint=f"remove the braces, as in `{key}: _task.result.stdout`",
+            )
+    return value
+
+
 def identifier_or_template(name: str, value: Any, at: Location) -> Any:
     return value if is_template(value) else identifier(name, value, at)
 

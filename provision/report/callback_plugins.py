@@ -170,9 +170,7 @@ class CallbackPlugins:
         """Yield the methods to call for an event, with their arguments."""
         match event:
             case events.PlaybookStarted():
-                path = Path(event.path)
-                playbook = SimpleNamespace(_file_name=str(path), _basedir=str(path.parent))
-                yield "v2_playbook_on_start", playbook
+                yield "v2_playbook_on_start", _playbook(event)
             case events.PlayStarted():
                 yield "v2_playbook_on_play_start", _play(event.name, event.hosts, event.location)
             case events.NoHosts():
@@ -309,6 +307,13 @@ def _playbook_object(kind: str, name: str, at: Location | None) -> Any:
     value = type(class_name, (base,), methods)()
     value.name = name
     return value
+
+
+def _playbook(event: events.PlaybookStarted) -> Any:
+    """Return a playbook whose plays have only names. A plugin that wants more gets a warning."""
+    path = Path(event.path)
+    plays = [SimpleNamespace(name=name, get_name=name.__str__) for name in event.play_names]
+    return SimpleNamespace(_file_name=str(path), _basedir=str(path.parent), get_plays=plays.copy)
 
 
 def _play(name: str, hosts: Any, at: Location | None) -> Any:

@@ -44,6 +44,7 @@ class PlaybookStarted(Event):
 
     path: str
     plays: int = 0
+    play_names: Sequence[str] = ()
 
 
 @dataclass(kw_only=True, eq=False, repr=False)

@@ -39,6 +39,7 @@ class Outcome:
         duration: How long the task took, in seconds.
         on_node: How long its modules ran on nodes, in seconds.
         secret_source: The task has failed, and its source lines contain a secret.
+        projected: The variables that ``register`` sets if it is a mapping.
     """
 
     status: Status = Status.OK
@@ -54,6 +55,7 @@ class Outcome:
     duration: float = 0.0
     on_node: float = 0.0
     secret_source: bool = False
+    projected: dict[str, Any] = field(default_factory=dict)
 
     @property
     def failed(self) -> bool:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from provision.errors import EXIT_ABORTED, UsageError
+from provision.installed_ansible import untested_warning
 from provision.inventory import Inventory
 from provision.playbook.model import Play, Playbook
 from provision.runner.catalog import catalog
@@ -76,6 +77,8 @@ def run(
         sessions = SessionPool()
     state = RunState(inventory, options, catalog(), sessions, subscribers)
     warn_of_unknown_tags(playbooks, options.tags, options.skip_tags, state.warn_unless_strict)
+    if warning := untested_warning():
+        state.warn(warning)
     aborted = False
     try:
         for playbook in playbooks:
@@ -108,7 +111,8 @@ def run(
 
 def _run_playbook(run: RunState, playbook: Playbook) -> bool:
     """Run the plays of a playbook. Return False if the run ends here."""
-    run.publish(PlaybookStarted(path=str(playbook.path), plays=len(playbook.plays)))
+    names = [str(play.name) for play in playbook.plays]
+    run.publish(PlaybookStarted(path=str(playbook.path), plays=len(names), play_names=names))
     run.magic["playbook_dir"] = str(playbook.path.absolute().parent)
     return all(_run_play(run, play) for play in playbook.plays)
 

@@ -41,6 +41,12 @@ class RunSecrets:
         """Return a value without secrets, at any depth."""
         return hide_with(value, self._hide_text) if self._may_have_secrets() else value
 
+    def mask(self, text: str, placeholder: str) -> str:
+        """Return text with a placeholder for each secret."""
+        # Asterisks that the text already has are no secrets.
+        parts = (self._hide_text(part).replace(HIDDEN, placeholder) for part in text.split(HIDDEN))
+        return HIDDEN.join(parts)
+
     def hide_in(self, event: Event) -> Event:
         """Return an event without secrets."""
         if not self._may_have_secrets():

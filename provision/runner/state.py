@@ -63,12 +63,14 @@ class RunState:
         self.options = options
         self.catalog = catalog
         self.sessions = sessions
+        self.secrets = RunSecrets()
         self.templar = Templar(
             vault=options.vault,
             lenient=options.allow_broken_conditionals,
             as_ansible=options.as_ansible,
             settings=magic.settings(options),
             deprecate=lambda message, at: self.warn(message, at, deprecation=True),
+            secrets=self.secrets,
         )
         self.recap: dict[str, Tally] = {}
         self.custom_stats: dict[str, dict[str, Any]] = {}
@@ -96,7 +98,6 @@ class RunState:
         )
         self.contents = Contents(options.vault)
         self.batches = Batches()
-        self.secrets = RunSecrets()
         self.consul: ClusterConsul | None = getattr(inventory, "consul", None)
         if self.consul is not None:
             self.secrets.add(self.consul.tokens)

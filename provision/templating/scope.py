@@ -26,11 +26,22 @@ _VOLATILE = frozenset({CONTROLLER, "hostvars"})
 """What can change while a scope is in use. The variables of other hosts can contain anything."""
 
 
+class Secrets(Protocol):
+    """The values that a run hides in its output."""
+
+    def add(self, secrets: Iterable[str]) -> None: ...
+
+    def mask(self, text: str, placeholder: str) -> str: ...
+
+
 class Renderer(Protocol):
     """The methods of ``Templar`` that scopes and lookups need."""
 
     @property
     def vault(self) -> Vault | None: ...
+
+    @property
+    def secrets(self) -> Secrets | None: ...
 
     @property
     def settings(self) -> Mapping[str, Any]: ...

@@ -31,7 +31,7 @@ from provision.templating.environment import (
 )
 from provision.templating.failures import describe, line_of, type_name
 from provision.templating.lazy import finalize
-from provision.templating.scope import Scope
+from provision.templating.scope import Scope, Secrets
 from provision.templating.template_files import rendering, split_header
 from provision.templating.undefined import (
     Undecryptable,
@@ -59,6 +59,7 @@ class Templar:
         as_ansible: refuse a range as the value of a template.
         settings: the values that the lookup ``config`` returns, by their names in Ansible.
         deprecate: receives warnings about syntax that ansible-core will stop accepting.
+        secrets: the values that the run hides in its output.
     """
 
     def __init__(
@@ -69,7 +70,9 @@ class Templar:
         as_ansible: bool = False,
         settings: Mapping[str, Any] | None = None,
         deprecate: Deprecate = lambda message, at: None,
+        secrets: Secrets | None = None,
     ) -> None:
+        self.secrets = secrets
         self._deprecate = deprecate
         self.vault = vault
         self.settings = settings or {}
@@ -269,10 +272,12 @@ class Templar:
         if not is_trusted(text):
             raise TemplateError("refused to decrypt a value that comes from a node", at=at)
         try:
-            return DecryptedText((self.vault or Vault({})).decrypt(text), at)
+            decrypted = DecryptedText((self.vault or Vault({})).decrypt(text), at)
         except DataError as error:
             message = f"undecryptable variable: {error.message}"
             raise Undecryptable(message, str(text), at=at, hint=error.hint) from None
+        decrypted.ciphertext = str(text)
+        return decrypted
 
     def settle(
         self, value: Any, scope: Scope, source: str = "", *, at: Location | None = None

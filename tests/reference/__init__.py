@@ -46,16 +46,6 @@ def _keywords() -> Iterator[str]:
         (
             (f"`{k.name}`", *("•" if level in k.levels else "" for level in _LEVELS), k.doc)
             for k in sorted(KEYWORDS, key=lambda k: k.name)
-            if k.instead is None
-        ),
-    )
-    yield from ("", "## Refused", "", "Ansible knows these; provision says what to do instead.", "")
-    yield from table(
-        ("keyword", "where", "instead"),
-        (
-            (f"`{k.name}`", ", ".join(k.levels), k.instead)
-            for k in sorted(KEYWORDS, key=lambda k: k.name)
-            if k.instead is not None
         ),
     )
 

@@ -81,6 +81,7 @@ MAY_CREATE_TEMPLATES = {
     "runner/actions/template.py",
     "runner/variables/vars_prompt.py",
     "inventory/ini_format.py",
+    "inventory/plugins.py",
     "inventory/script.py",
     "inventory/sources.py",
     "inventory/variable_files.py",
@@ -90,6 +91,7 @@ MAY_CREATE_TEMPLATES = {
     "playbook/plays.py",
     "testing/molecule/images.py",  # a scenario's Dockerfile.j2 and its variables
     "templating/lookups/files.py",  # template files
+    "runner/task/registration.py",  # It keeps the trust of the text that it puts in braces.
     "templating/templar.py",  # values decrypted with the user's password
     "templating/template_files.py",  # ansible_managed, a setting of the user
     "runner/variables/vars_plugins.py",  # only text that the user's plugin marks as trusted

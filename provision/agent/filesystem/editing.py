@@ -18,6 +18,8 @@ PARAMS = (
     files.UNSAFE_WRITES,
 )
 
+ENCODING = Param("encoding", "The file's encoding.", default="utf-8")
+
 RETURNS = (
     ("msg", "a description of the change"),
     ("backup_file", "the backup of the previous file, if requested"),
@@ -84,7 +86,28 @@ def load(task: ModuleTask, create: bool) -> Optional[str]:
         if not create and not task.accepts_missing:
             raise task.fail(f"Path {path} does not exist !", rc=257)
         return None
-    return to_text(files.read_bytes(path))
+    encoding = _encoding(task)
+    try:
+        return files.read_bytes(path).decode(encoding, "surrogateescape")
+    except UnicodeError as error:
+        raise task.fail(f"cannot read the file as {encoding}: {error}") from None
+
+
+def _encoding(task: ModuleTask) -> str:
+    encoding: str = task.args.get("encoding") or "utf-8"
+    try:
+        "".encode(encoding)
+    except LookupError as error:
+        raise task.fail(f"cannot read the file as {encoding}: {error}") from None
+    return encoding
+
+
+def _encode(task: ModuleTask, text: str) -> bytes:
+    encoding = _encoding(task)
+    try:
+        return text.encode(encoding, "surrogateescape")
+    except UnicodeError as error:
+        raise task.fail(f"cannot write the file as {encoding}: {error}") from None
 
 
 def lines_of(text: str) -> List[str]:
@@ -111,18 +134,20 @@ def finish(
     path = safe_path.resolve(args["path"])
     changed = after is not None and before != after
     result: Dict[str, Any] = {"changed": changed, "msg": msg if changed else ""}
-    old, new = (None if text is None else to_bytes(text) for text in (before, after))
+    content = _encode(task, after) if changed and after is not None else None
     if task.diff:
+        old, new = (None if text is None else to_bytes(text) for text in (before, after))
         name = args["path"] + " (content)"
         result["diff"] = [files.content_diff(name, old, new if changed else old)]
-    if changed and new is not None and not task.check:
+    if content is not None and not task.check:
         destination = path if follow or not os.path.islink(args["path"]) else args["path"]
         change = permissions.present(path, args)
         if before is None:
             _make_folder(task, os.path.dirname(destination) or ".")
         elif args["backup"]:
             result["backup_file"] = files.backup(path if args.get("follow") else args["path"])
-        permissions.replace(destination, new, args, files.validator(task, args.get("validate")))
+        validator = files.validator(task, args.get("validate"))
+        permissions.replace(destination, content, args, validator)
     elif os.path.exists(path):
         change = permissions.apply(path, args, task.check)
     else:

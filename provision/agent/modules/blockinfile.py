@@ -13,6 +13,7 @@ SPEC = Spec(
     summary="Insert, update or remove a marked block of lines in a text file.",
     params=(
         *editing.PARAMS,
+        editing.ENCODING,
         Param(
             "state",
             "Whether the block should exist.",

@@ -42,9 +42,18 @@ SPEC = Spec(
         Param("check_valid_until", "Refuse expired package lists.", type="bool"),
         Param("date_max_future", "How many seconds in the future are allowed.", type="int"),
         Param("inrelease_path", "The path of the InRelease file."),
+        Param("include", "Use only these packages (apt 3.1).", type="list", elements="str"),
+        Param("exclude", "Do not use these packages (apt 3.1).", type="list", elements="str"),
+        Param(
+            "install_python_debian",
+            "No effect, because this module needs no library.",
+            type="bool",
+            default=False,
+        ),
         Param("mode", "The file's permissions.", type="raw", default="0644"),
     ),
     required_if=(("state", "present", ("uris", "suites")),),
+    mutually_exclusive=(("exclude", "include"),),
     diff=True,
     returns=(
         ("repo", "the file's text"),
@@ -75,6 +84,8 @@ _FIELDS = (
     "check_valid_until",
     "date_max_future",
     "inrelease_path",
+    "include",
+    "exclude",
 )
 # apt capitalizes these fields differently.
 _NAMES = {"uris": "URIs", "pdiffs": "PDiffs", "inrelease_path": "InRelease-Path"}

@@ -14,6 +14,7 @@ SPEC = Spec(
     summary="Add, change or remove a line in a text file.",
     params=(
         *editing.PARAMS,
+        editing.ENCODING,
         Param(
             "state", "Whether it should exist.", default="present", choices=("present", "absent")
         ),

@@ -18,7 +18,7 @@ SPEC = Spec(
         Param("replace", r"The new text, with \1 and \g<name>. Default: remove.", default=""),
         Param("after", "Only after the match of this expression. In it, . matches newlines."),
         Param("before", "Only before the match of this expression."),
-        Param("encoding", "The file's encoding.", default="utf-8"),
+        editing.ENCODING,
     ),
     diff=True,
     returns=editing.RETURNS,
@@ -34,12 +34,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     before = editing.load(task, create=False)
     if before is None:
         return {"changed": False, "msg": "", "rc": 0}
-    encoding = args["encoding"]
-    try:
-        text = editing.to_bytes(before).decode(encoding, "surrogateescape")
-    except (LookupError, UnicodeError) as error:
-        raise task.fail(f"cannot read the file as {encoding}: {error}") from None
-    section = _section(task, text)
+    section = _section(task, before)
     if section is None:
         return {
             "changed": False,
@@ -48,17 +43,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         }
     start, stop = section
     try:
-        part, count = re.subn(args["regexp"], args["replace"], text[start:stop], flags=re.M)
+        part, count = re.subn(args["regexp"], args["replace"], before[start:stop], flags=re.M)
     except (re.error, IndexError) as error:
         raise task.fail(f"Unable to process replace due to error: {error}") from None
-    after = before
-    # Encoding the same text again can give other bytes, such as another byte order.
-    if part != text[start:stop]:
-        try:
-            content = (text[:start] + part + text[stop:]).encode(encoding, "surrogateescape")
-        except (LookupError, UnicodeError) as error:  # an empty file decodes with any name
-            raise task.fail(f"cannot write the file as {encoding}: {error}") from None
-        after = editing.to_text(content)
+    after = before[:start] + part + before[stop:]
     return dict(editing.finish(task, before, after, f"{count} replacements made"), rc=0)
 
 

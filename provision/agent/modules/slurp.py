@@ -16,6 +16,7 @@ SPEC = Spec(
     summary="Read a file from the node.",
     params=(
         Param("src", "The file.", type="path", required=True, aliases=("path",)),
+        Param("armor", "Return base64. Otherwise, return text.", type="bool", default=True),
         Param(
             "as_blob",
             "Send the content as bytes next to the result. Set by the controller (fetch).",
@@ -24,8 +25,8 @@ SPEC = Spec(
         ),
     ),
     returns=(
-        ("content", "the content, in base64"),
-        ("encoding", "base64"),
+        ("content", "the content"),
+        ("encoding", "base64, or utf-8 without armor"),
         ("source", "the file"),
         ("checksum", "the content's SHA-1, if it is sent as bytes"),
     ),
@@ -42,4 +43,6 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if task.args["as_blob"]:
         task.reply_blob = content
         return dict(result, checksum=sha1(content), size=len(content))
+    if not task.args["armor"]:
+        return dict(result, content=content.decode("utf-8", "surrogateescape"), encoding="utf-8")
     return dict(result, content=base64.b64encode(content).decode(), encoding="base64")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import Any, Dict
 
-from provision.agent.filesystem import file_info, files
+from provision.agent.filesystem import file_info, files, selinux
 from provision.agent.process import which
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
@@ -38,6 +38,7 @@ SPEC = Spec(
             default=True,
             aliases=("attr", "attributes"),
         ),
+        Param("get_selinux_context", "Return the SELinux context.", type="bool", default=False),
     ),
     returns=(("stat", "exists, mode, size, checksum, isdir and the other properties"),),
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/stat_module.html",
@@ -57,6 +58,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     properties.update(
         block_size=info.st_blksize,
         blocks=info.st_blocks,
+        disk_usage_bytes=info.st_blocks * 512,
         device_type=info.st_rdev,
         readable=os.access(path, os.R_OK),
         writeable=os.access(path, os.W_OK),
@@ -72,6 +74,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         properties.update(_mime(task, path))
     if args["get_attributes"]:
         properties.update(_attributes(task, path))
+    if args["get_selinux_context"]:
+        context = selinux.context_of(path)
+        properties["selinux_context"] = context.split(":", 3) if context else [None] * 3
     return {"changed": False, "stat": properties}
 
 

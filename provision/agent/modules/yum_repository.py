@@ -59,6 +59,7 @@ SPEC = Spec(
         Param("reposdir", "The folder.", type="path", default="/etc/yum.repos.d"),
         *_OPTIONS,
         *permissions.PARAMS,
+        files.UNSAFE_WRITES,
     ),
     required_if=(("state", "present", ("description",)),),
     diff=True,
@@ -86,7 +87,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if changed and not task.check:
         if document.sections():
             mode = None if os.path.exists(path) else 0o644
-            files.replace(path, _text(document).encode(), mode=mode)
+            content = _text(document).encode()
+            files.replace(path, content, mode=mode, unsafe_writes=bool(args["unsafe_writes"]))
         else:
             os.unlink(path)
     if os.path.exists(path):

@@ -12,6 +12,7 @@ import traceback
 from collections import ChainMap
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Any, cast
@@ -22,7 +23,11 @@ from provision.runner.actions.copy import send
 from provision.runner.context import TaskContext
 from provision.runner.files.contents import Content
 from provision.runner.outcome import Result, add_lines
+from provision.runner.variables.collected import VariableUpdate
 from provision.templating.plugins import PLUGINS, Variables, without_marks
+
+_ACTIONS_BY_LAYER = {"CACHEABLE_FACT": "setup", "INCLUDE_VARS": "include_vars"}
+"""The actions whose variables have the precedence of a layer. For the others, it is set_fact."""
 
 
 def run(context: TaskContext) -> Result:
@@ -53,6 +58,7 @@ def run(context: TaskContext) -> Result:
                 templar=import_module("ansible.template").Templar(data_loader, variables),
                 shared_loader_obj=import_module("ansible.plugins.loader"),
             )
+            plugin.register_host_variables = partial(_register_variables, context)
             try:
                 raw_result = plugin.run(task_vars=variables)
             finally:
@@ -66,9 +72,18 @@ def run(context: TaskContext) -> Result:
     warnings = [_message(entry) for entry in warning_context.get_warnings()]
     deprecations = [_deprecation(entry) for entry in warning_context.get_deprecation_warnings()]
     for key, entries in (("warnings", warnings), ("deprecations", deprecations)):
-        if entries:
-            result[key] = [*result.get(key, ()), *entries]
+        # Since 2.21, the result of a module that the plugin has run includes them.
+        if new_entries := [entry for entry in entries if entry not in result.get(key, ())]:
+            result[key] = [*result.get(key, ()), *new_entries]
     return result
+
+
+def _register_variables(
+    context: TaskContext, variables: Mapping[str, Any], layer: Any = None
+) -> None:
+    """Give the task's host variables if the task succeeds. Plugins can call this since 2.21."""
+    action = _ACTIONS_BY_LAYER.get(getattr(layer, "name", ""), "set_fact")
+    context.outcome.updates.append(VariableUpdate(context.host, action, without_marks(variables)))
 
 
 def _task(context: TaskContext) -> Any:
@@ -187,7 +202,10 @@ def _result_of_error(error: Exception) -> Result:
     """Return the result of a plugin that raised an error. Some errors skip the task."""
     result = without_marks(dict(getattr(error, "result", {})))
     message = str(error) or type(error).__name__
-    if not result.get("skipped"):
+    kinds = {kind.__name__ for kind in type(error).__mro__}
+    if "AnsibleActionSkip" in kinds:
+        result.setdefault("skipped", True)
+    if not result.get("skipped") and "AnsibleActionNoCheckMode" not in kinds:
         result["failed"] = True
         if not isinstance(error, import_module("ansible.errors").AnsibleError):
             message = f"Task failed: {message}"
@@ -202,9 +220,9 @@ def _plain_result(raw: Any) -> Result:
         for key, value in without_marks(dict(raw)).items()
         if key != "invocation" and not key.startswith("_ansible_")
     }
-    for kind in ("warnings", "deprecations"):
+    for kind, convert in (("warnings", _message), ("deprecations", _deprecation)):
         if kind in result:
-            result[kind] = [_message(entry) for entry in result[kind]]
+            result[kind] = [convert(e) if hasattr(e, "event") else e for e in result[kind]]
     if not isinstance(result.get("exception", ""), str):
         result["exception"] = _message(result["exception"])
     add_lines(result)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from provision.agent.spec import Spec
+from provision.errors import MissingFile, PlaybookError
 from provision.playbook.catalog import STATEMENTS
 from provision.playbook.loader import LoadedRole, load_role
 from provision.playbook.model import Node
@@ -26,7 +27,7 @@ def run(context: TaskContext) -> Result:
     with state.lock:
         loaded: Any = state.loaded.get(key)
         if loaded is None:
-            loaded = state.loaded[key] = _load(context, name, files)
+            loaded = state.loaded[key] = _load_or_fail(context, name, files)
         role: LoadedRole = loaded
         roles = role.in_order()
         play.add_role_names([dependency.role for dependency in roles])
@@ -43,6 +44,18 @@ def run(context: TaskContext) -> Result:
             nodes += dependency.nodes
     context.outcome.included.append(IncludedTasks(nodes, context.inherited(), name))
     return {"changed": False, "include_role": name, "include_args": dict(args)}
+
+
+def _load_or_fail(context: TaskContext, name: str, files: dict[str, Any]) -> LoadedRole:
+    """Load a role. MissingFile fails the task, and any other PlaybookError ends the run."""
+    try:
+        return _load(context, name, files)
+    except PlaybookError as error:
+        rescuable = context.args.get("rescuable")
+        if rescuable is None:
+            raise
+        kind = MissingFile if rescuable else PlaybookError
+        raise kind(error.message, at=error.at, hint=error.hint) from None
 
 
 def _load(context: TaskContext, name: str, files: dict[str, Any]) -> LoadedRole:

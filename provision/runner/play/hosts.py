@@ -12,13 +12,19 @@ from provision.playbook.model import Play
 from provision.runner.state import RunState
 
 
-def hosts_of(run: RunState, play: Play) -> list[str]:
-    """Return the names of a play's hosts that match ``--limit``, in the order of the play."""
+def matching_hosts(run: RunState, play: Play) -> list[str]:
+    """Return the names of a play's hosts that match ``--limit``, in the order of its pattern."""
     names = [host.name for host in run.inventory.match(play.hosts)]
     for name, hint in run.inventory.unknown_names(play.hosts):
         run.warn_of_name(name, hint, play.at)
     if run.limited is not None:
         names = [name for name in names if name in run.limited]
+    return names
+
+
+def hosts_of(run: RunState, play: Play) -> list[str]:
+    """Return the names of a play's hosts in the order in which they run."""
+    names = matching_hosts(run, play)
     order = play.order or "inventory"
     if order in ("sorted", "reverse_sorted"):
         names.sort(reverse=order == "reverse_sorted")

@@ -17,7 +17,7 @@ from provision.runner.handlers.pending import play_key
 from provision.runner.keywords import as_bool
 from provision.runner.play import tags
 from provision.runner.play.cursor import Cursor, Extras
-from provision.runner.play.hosts import hosts_of
+from provision.runner.play.hosts import matching_hosts
 from provision.runner.state import RunState
 from provision.runner.variables import magic
 from provision.runner.variables.layers import Layers
@@ -43,7 +43,7 @@ class PlayState:
     """A play in progress.
 
     Attributes:
-        hosts: All hosts of the play.
+        hosts: All hosts of the play. As in Ansible, ``order`` does not apply to this list.
         batch: The hosts of the current batch, including those that failed.
         batch_size: How many hosts the batch has, including those that failed in earlier plays.
         cursors: The position of each host of the batch.
@@ -56,7 +56,8 @@ class PlayState:
     def __init__(self, run: RunState, play: Play, hosts: Sequence[str]) -> None:
         self.run = run
         self.play = play
-        self.hosts = list(hosts)
+        is_reordered = play.order not in (None, "inventory")
+        self.hosts = matching_hosts(run, play) if is_reordered else list(hosts)
         self._host_names = set(hosts)
         self.batch: list[str] = []
         self.batch_size = 0
@@ -74,7 +75,7 @@ class PlayState:
             play, self.directory, run.templar, self.scope, run.warn_unless_strict
         )
         # The lists in `magic` stay the same objects, so that scopes see changes.
-        self._active: list[str] = run.available(hosts)
+        self._active: list[str] = run.available(self.hosts)
         self._active_batch: list[str] = []
         self.magic: dict[str, Any] = {
             "ansible_play_name": play.name,
@@ -255,7 +256,8 @@ class PlayState:
         force = self.run.options.force_handlers if force is None else as_bool(force)
         self.cursors = {}
         self._before_start = set(batch) if self.start_at is not None else set()
-        sections: list[Sequence[Node]] = [[self.gather_facts]] if self.gather_facts else []
+        opening = [task for task in (self.gather_facts, self.play.validation) if task]
+        sections: list[Sequence[Node]] = [opening] if opening else []
         pre_tasks, roles, tasks, post_tasks = self.play.sections
         # Handlers of roles wait for the play's own tasks, as in Ansible.
         sections += [pre_tasks, [*roles, *tasks], post_tasks]
@@ -300,7 +302,7 @@ class PlayState:
 
     def refresh_hosts(self) -> None:
         """Update ``ansible_play_hosts`` after the inventory was read again."""
-        self.hosts[:] = hosts_of(self.run, self.play)
+        self.hosts[:] = matching_hosts(self.run, self.play)
         self._host_names = set(self.hosts)
         self._active[:] = self.run.available(self.hosts)
 

@@ -47,7 +47,7 @@ class Strategy(ABC):
         self._check_notifications(outcome)
         if outcome.notify and outcome.status is Status.CHANGED:
             self.play.save_pending_handlers(host, outcome.notify)
-        if step.task.register:
+        if step.task.registered_names:
             self.register(host, step.task, outcome)
         succeeded = not outcome.failed and not outcome.unreachable
         if succeeded and step.task.action == "meta":
@@ -61,8 +61,10 @@ class Strategy(ABC):
         """Run a task on a host with a ``TaskExecutor``."""
 
     def register(self, host: str, task: Task, outcome: Outcome) -> None:
-        assert task.register is not None
-        self.run.collected(host).assigned[task.register] = unsafe(with_exception(outcome.result))
+        assigned = self.run.collected(host).assigned
+        assigned.update(outcome.projected)
+        if task.register:
+            assigned[task.register] = unsafe(with_exception(outcome.result))
 
     def _check_notifications(self, outcome: Outcome) -> None:
         """Fail a task that notifies an unknown handler, or only warn if the options say so."""

@@ -115,7 +115,7 @@ class Linear(Strategy):
                 if host == first_host:
                     continue
                 # Only run_once registers the result of add_host and pause for all hosts.
-                if task.register and (
+                if task.registered_names and (
                     task.action not in RUN_ONCE_ACTIONS or task.settings.run_once is not None
                 ):
                     self.register(host, task, outcome)

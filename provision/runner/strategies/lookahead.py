@@ -124,6 +124,7 @@ class Lookahead:
                 and task.until is None
                 and task.retries is None
                 and task.async_ is None
+                and not task.projections
                 and all(getattr(settings, name) in (None, False) for name in _EXCLUDED_KEYWORDS)
                 and not any(is_template(getattr(settings, name)) for name in _CONSTANT_KEYWORDS)
             )

@@ -49,6 +49,7 @@ from provision.runner.strategies.lookahead import (
 from provision.runner.task.executor import TaskExecutor
 from provision.runner.task.loops import Item
 from provision.runner.task.preparation import TaskPreparation
+from provision.runner.task.registration import TASK_OBJECT
 from provision.templating import Scope
 from provision.templating.names import CONTROLLER
 from provision.transport.session import Reply, Request, chains
@@ -260,6 +261,7 @@ def _are_independent(preparation: TaskPreparation) -> bool:
     if (
         waits
         or task.async_
+        or task.projections
         or delegates
         or sets_facts
         or task.action in ACTIONS
@@ -269,7 +271,7 @@ def _are_independent(preparation: TaskPreparation) -> bool:
     try:
         with_dependencies(names_of_report(task), scope)
         names = with_dependencies(names_of_call(task), scope)
-        return task.register not in names and is_pipelining_on(preparation)
+        return names.isdisjoint((task.register, TASK_OBJECT)) and is_pipelining_on(preparation)
     except (MustWait, ProvisionError, ValueError):
         return False
 

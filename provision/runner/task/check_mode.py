@@ -62,7 +62,7 @@ def skip_if_guess_failed(
 
 def note_guesses(task: Task, scope: Scope, collected: CollectedVariables, result: Result) -> None:
     """Record which of the variables that a task sets are guesses."""
-    names = [task.register] if task.register else []
+    names = task.registered_names
     if task.action == "set_fact" and isinstance(task.args, Mapping):
         names += [str(name) for name in task.args]
     if not names:

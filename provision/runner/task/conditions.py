@@ -8,6 +8,7 @@ from typing import Any
 from provision.errors import ProvisionError
 from provision.playbook.model import Task
 from provision.runner.outcome import NO_TRACEBACK, Result
+from provision.runner.task.registration import TASK_OBJECT
 from provision.templating import Scope, Templar
 
 
@@ -56,5 +57,11 @@ def ends_loop(task: Task, result: Result, scope: Scope, templar: Templar) -> boo
 def _all_true(
     task: Task, conditions: Iterable[Any], result: Result, scope: Scope, templar: Templar
 ) -> bool:
-    scope = scope.child({task.register: result}) if task.register else scope
+    # A new scope sees what an earlier keyword has changed in the result.
+    own_variables = {
+        name: scope.raw(name) for name in (*task.projections, TASK_OBJECT) if name in scope
+    }
+    if task.register:
+        own_variables[task.register] = result
+    scope = scope.child(own_variables)
     return all(templar.condition(condition, scope, at=task.at) for condition in conditions)

@@ -34,6 +34,7 @@ from provision.runner.run_secrets import spellings
 from provision.runner.task import check_mode, conditions
 from provision.runner.task.loops import Item, combine, items_of
 from provision.runner.task.preparation import TaskPreparation
+from provision.runner.task.registration import Registration
 from provision.runner.variables.collected import update_of
 from provision.templating import Scope, is_template
 
@@ -67,6 +68,8 @@ class TaskExecutor:
         self._templar = play.run.templar
         self._censor = self.preparation.censor
         self._updated_variables: dict[str, Any] = {}
+        self._registration = Registration(self.task, self.scope)
+        self._last_scope = self.scope
         self._ignore_errors = True
         self._ignore_unreachable = True
 
@@ -79,6 +82,8 @@ class TaskExecutor:
         except Exception as error:  # noqa: BLE001  errors become the task's result
             result = self._skip_in_check_mode(self._error_result(error), self.scope)
             self._record_effects(result, self.scope)
+        if self.task.projections:
+            self._project(result)
         if self._run.options.check:
             collected = self._run.collected(self.host)
             check_mode.note_guesses(self.task, self.scope, collected, result)
@@ -97,6 +102,17 @@ class TaskExecutor:
         outcome.delegate = self.preparation.delegate.name if self.preparation.delegate else None
         outcome.duration = time.monotonic() - started
         return outcome
+
+    def _project(self, result: Result) -> None:
+        """Evaluate the expressions of ``register``."""
+        outcome, had_failed = self.outcome, results.status_of(result) is Status.FAILED
+        projected = dict(result)
+        outcome.projected = self._registration.project(projected, self._last_scope)
+        is_check_only = self._skip_in_check_mode(projected, self._last_scope) is not projected
+        if had_failed or not is_check_only:
+            result.update(projected)
+        if not had_failed and results.status_of(result) is Status.FAILED:
+            self._record_effects(result, self._last_scope)
 
     def _apply_updates(self) -> None:
         """Set the variables that the task's results contain."""
@@ -140,17 +156,16 @@ class TaskExecutor:
                 "skipped_reason": "No items in the list",
                 "results": [],
             }
-        item_results: list[Result] = []
+        registration = self._registration
+        item_results = registration.item_results
         pause = self.preparation.number("pause", task.loop.pause, 0.0, self.scope)
-        registered: dict[str, Any] = {}
         for item in self._iterate(items):
             if item_results and pause and self._run.canceled.wait(pause):
                 break
-            scope = self.scope.child({**item.variables, **registered})
+            scope = self.scope.child({**item.variables, **registration.for_next_item()})
             result = self._run_item(item, scope)
             item_results.append(result)
-            if task.register:
-                registered[task.register] = result
+            scope = registration.scope_after(result, scope)
             if conditions.ends_loop(task, result, scope, self._templar):
                 break
         return combine(item_results)
@@ -183,11 +198,8 @@ class TaskExecutor:
 
     def _label(self, item: Item, scope: Scope, result: Result) -> str:
         """Return the label of an item. As in Ansible, an error in the label fails the item."""
-        register = self.task.register
         try:
-            label = item.label(
-                self._templar, scope.child({register: result}) if register else scope
-            )
+            label = item.label(self._templar, self._registration.scope_after(result, scope))
         except ProvisionError as error:
             label = item.loop.label
             result.update(failed=True, msg=f"loop_control: label: {error}")
@@ -197,6 +209,7 @@ class TaskExecutor:
 
     def _run_turn(self, scope: Scope, item: Mapping[str, Any]) -> Result:
         """Run the task for one item, or once if it has no loop."""
+        self._last_scope = scope
         try:
             self.preparation.read_no_log(scope)
             result = self._run_attempts(scope, item)
@@ -228,7 +241,8 @@ class TaskExecutor:
             result = self._attempt(context, number if retries else 0)
             if retries == 0 or (context.check and result.get("skipped")):
                 return result
-            if conditions.needs_no_retry(task, result, context.scope, self._templar):
+            with_result = self._registration.scope_after(result, context.scope)
+            if conditions.needs_no_retry(task, result, with_result, self._templar):
                 return result
             if number > retries:
                 break
@@ -273,8 +287,10 @@ class TaskExecutor:
         self._collect_variables(result, context)
         if context.check:
             check_mode.note_pending(context, result)
-        if not result.get("skipped"):
-            conditions.apply_result_conditions(task, result, context.scope, self._templar)
+        self._last_scope = context.scope
+        if not result.get("skipped") and (task.changed_when or task.failed_when):
+            with_result = self._registration.scope_after(result, context.scope)
+            conditions.apply_result_conditions(task, result, with_result, self._templar)
         return result
 
     def _call(self, context: TaskContext) -> Result:
@@ -329,7 +345,7 @@ class TaskExecutor:
             return
         self.outcome.updates.append(update)
         if host != self.host or not (
-            task.loop or task.until or task.changed_when or task.failed_when
+            task.loop or task.until or task.changed_when or task.failed_when or task.projections
         ):
             return
         unprefixed = self._run.collected(self.host).unprefixed

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from provision.installed_ansible import followed_version
 from provision.inventory import Host
-from provision.playbook.context import ANSIBLE_VERSION
 from provision.playbook.model import Role, Settings
 from provision.runner.connections.resolver import LOCAL_NAMES
 from provision.runner.options import RunOptions
@@ -101,7 +101,7 @@ def run_variables(options: RunOptions, inventory_sources: list[str]) -> dict[str
         "ansible_skip_tags": list(options.skip_tags),
         **({"ansible_limit": options.limit} if options.limit else {}),
         "ansible_verbosity": options.verbosity,
-        "ansible_version": ANSIBLE_VERSION,
+        "ansible_version": followed_version(),
         "ansible_playbook_python": sys.executable,
         "ansible_controller_python_version": platform.python_version(),
         "ansible_inventory_sources": [

@@ -17,6 +17,7 @@ from provision.templating.filters.hashing import HASHING
 from provision.templating.filters.lists import LISTS
 from provision.templating.filters.mappings import MAPPINGS
 from provision.templating.filters.numbers import NUMBERS
+from provision.templating.filters.secrets import SECRETS
 from provision.templating.filters.serial import SERIAL
 from provision.templating.filters.text import PATHS, TEXT
 from provision.templating.versions import version
@@ -29,6 +30,7 @@ _BUILTIN: dict[str, Callable[..., Any]] = {
     **MAPPINGS,
     **NUMBERS,
     **PATHS,
+    **SECRETS,
     **SERIAL,
     **TEXT,
     "version": version,

@@ -92,7 +92,11 @@ def strftime(string_format: str, second: Any = None, utc: bool = False) -> str:
             second = float(second)
         except (TypeError, ValueError):
             raise TemplateError(f"{second!r} is not a number of seconds since the epoch") from None
-    return time.strftime(string_format, time.gmtime(second) if utc else time.localtime(second))
+    second = time.time() if second is None else second
+    microseconds = f"{min(round(second % 1 * 1_000_000), 999_999):06d}"
+    # The C library has no %f.
+    pattern = "%%".join(part.replace("%f", microseconds) for part in string_format.split("%%"))
+    return time.strftime(pattern, time.gmtime(second) if utc else time.localtime(second))
 
 
 def now(utc: bool = False, fmt: str | None = None) -> Any:

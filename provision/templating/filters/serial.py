@@ -12,8 +12,10 @@ from typing import Any
 import yaml
 
 from provision.errors import DataError, TemplateError
-from provision.located import Ciphertext, parse_yaml, plain_documents
+from provision.located import Ciphertext, DecryptedText, parse_yaml, plain_documents
 from provision.templating.lazy import finalize
+
+_VAULT_BEHAVIORS = ("decrypt", "keep_encrypted", "redact", "fail")
 
 
 def _fallback(value: Any) -> Any:
@@ -80,10 +82,13 @@ _Dumper.add_representer(Ciphertext, lambda d, v: d.represent_scalar("!vault", st
 
 def to_yaml(value: Any, default_flow_style: bool | None = None, **options: Any) -> str:
     """Return a value as YAML with sorted keys. The options are those of PyYAML's dump."""
-    options.pop("vault_behavior", None)  # an option of Ansible that has no effect
+    behavior = options.pop("vault_behavior", None) or "decrypt"
+    if behavior not in _VAULT_BEHAVIORS:
+        raise TemplateError(f"vault_behavior must be one of {', '.join(_VAULT_BEHAVIORS)}")
+    value = finalize(value)
     try:
         text = yaml.dump(
-            finalize(value),
+            value if behavior == "decrypt" else _without_decrypted(value, behavior),
             Dumper=_Dumper,
             default_flow_style=default_flow_style,
             **{"allow_unicode": True, **options},
@@ -91,6 +96,18 @@ def to_yaml(value: Any, default_flow_style: bool | None = None, **options: Any) 
     except (yaml.YAMLError, TypeError) as error:
         raise TemplateError(f"cannot convert this value to YAML: {error}") from None
     return str(text)
+
+
+def _without_decrypted(value: Any, behavior: str) -> Any:
+    if isinstance(value, dict):
+        return {key: _without_decrypted(item, behavior) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_without_decrypted(item, behavior) for item in value]
+    if not isinstance(value, DecryptedText):
+        return value
+    if behavior == "fail":
+        raise TemplateError("this value has a part from a vault, and vault_behavior is fail")
+    return Ciphertext(value.ciphertext) if behavior == "keep_encrypted" else "<redacted>"
 
 
 def to_nice_yaml(value: Any, indent: int = 4, **options: Any) -> str:

@@ -187,13 +187,16 @@ def regex_escape(string: Any, re_type: str = "python") -> str:
     """Escape text for use in a regular expression.
 
     Parameters:
-        re_type: ``python`` or ``posix_basic``.
+        re_type: ``python``, ``posix_basic`` or ``posix_extended``.
     """
     if re_type == "python":
         return re.escape(_text(string))
     if re_type == "posix_basic":
         return re.sub(r"([].[^$*\\])", r"\\\1", _text(string))
-    raise TemplateError(f"re_type cannot be '{re_type}'", hint="use python or posix_basic")
+    if re_type == "posix_extended":
+        return re.sub(r"[][.^$*+?|(){}\\]", r"\\\g<0>", _text(string))
+    hint = "use python, posix_basic or posix_extended"
+    raise TemplateError(f"re_type cannot be '{re_type}'", hint=hint)
 
 
 def _text(value: Any) -> str:

@@ -145,7 +145,7 @@ def test_any_output_of_a_script_is_read_or_reported(answer: dict[str, Any], meta
         path.write_text("#!/bin/sh\n")
         path.chmod(0o755)
         output = json.loads(json.dumps({**answer, "_meta": meta}))
-        patch.setattr(scripts, "_run", lambda path, *arguments: dict(output))
+        patch.setattr(scripts, "run_for_json", lambda command, at, title: dict(output))
         survives(lambda: as_list(load_inventory([str(path)])))
 
 

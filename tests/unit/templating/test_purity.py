@@ -114,4 +114,5 @@ def test_each_own_function_has_been_classified() -> None:
     functions = [("filter", name) for name in FILTERS] + [("test", name) for name in TESTS]
     unknown = {name for kind, name in functions if purity_of(kind, name) is Purity.UNKNOWN}
     varying = {"password_hash", "random", "shuffle", "strftime", "vault"}
+    varying |= {"mask_secrets", "register_secret"}
     assert {name for name in unknown if "." not in name} == varying | {"title"}

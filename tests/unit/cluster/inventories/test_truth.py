@@ -199,3 +199,11 @@ def test_a_plan_runs_an_inventory_script_once(project):
     Path(script).chmod(0o755)
     assert run(["plan", script]) == 0
     assert Path(f"{script}.runs").read_text() == "\n"
+
+
+def test_nodes_keep_their_roles_if_the_order_of_their_groups_changes(project):
+    groups = "[one]\na\nb\nc\n[two]\nd\n"
+    before = project.up(project.write("hosts.ini", groups)).declaration
+    project.write("hosts.ini", "[every:children]\ntwo\none\n[two]\nd\n[one]\na\nb\nc\n")
+    after = project.propose("hosts.ini").declaration
+    assert [node.name for node in after.managers] == [node.name for node in before.managers]

@@ -121,9 +121,9 @@ def test_notifications_are_saved_before_the_next_task(project: Project) -> None:
     copy = f"cp {journal(project)} {project.folder}/seen-{{{{ inventory_hostname }}}}"
     play_with_copy = PLAY + f"    - command: {copy}\n"
     run(project, play=play_with_copy, extra={"change": True})
-    lines = (project.folder / "seen-a").read_text().splitlines()
-    notifications = {entry["host"]: entry["notified"] for entry in map(json.loads, lines)}
-    assert notifications["a"] == {"-2": ["restart", "second", "topic"]}
+    pending = PendingHandlers(project.folder / "seen-a")
+    (play,) = {play for play, _ in pending.names()}
+    assert pending.resume(play, "a") == {-2: ["restart", "second", "topic"]}
 
 
 def test_unreadable_lines_are_skipped(tmp_path: Path) -> None:
@@ -146,3 +146,24 @@ def test_an_earlier_play_with_the_same_name_keeps_pending_handlers(project: Proj
     plays = "- {name: web, hosts: all, gather_facts: false, tasks: [debug: {}]}" + PLAY
     run(project, play=plays, extra={"change": True, "broken": True})
     assert "restart" in run(project, play=plays).titles()
+
+
+def test_a_kill_between_handlers_leaves_only_those_that_have_not_run(project: Project) -> None:
+    snapshot = journal(project).with_name("snapshot")
+    copy = f"command: cp '{journal(project)}' '{snapshot}'"
+    run(project, play=PLAY.replace("debug: {msg: second ran}", copy), extra={"change": True})
+    pending = PendingHandlers(snapshot).names()
+    assert pending
+    assert all(names == ["second", "topic"] for names in pending.values())
+
+
+def test_each_notification_adds_one_name_to_the_file(tmp_path: Path) -> None:
+    file = tmp_path / "pending"
+    pending = PendingHandlers(file)
+    for name in ("first", "second", "third"):
+        pending.add("play", "a", -1, [name])
+    pending.remove("play", "a", -1, ["second"])
+    assert file.read_text().count("first") == 1
+    assert PendingHandlers(file).resume("play", "a") == {-1: ["first", "third"]}
+    pending.close()
+    assert json.loads(file.read_text())["notified"] == {"-1": ["first", "third"]}
