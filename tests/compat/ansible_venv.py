@@ -1,15 +1,20 @@
-"""Install the real ansible-playbook in a separate virtual environment on first use."""
+"""Install the oldest and the newest ansible-core in separate environments on first use."""
 
 from __future__ import annotations
 
 import os
 import re
+import shutil
 import subprocess
 import sys
-import venv
+from collections.abc import Sequence
 from functools import cache
+from importlib.metadata import requires
 from pathlib import Path
 
+import pytest
+
+import provision
 from provision.machines.filelock import file_lock
 
 HERE = Path(__file__).with_name(".venv-ansible")
@@ -28,49 +33,86 @@ REQUIREMENTS = (
     "jsondiff",
     "py-consul",
 )
+NEWEST = HERE.with_name(".venv-ansible-newest")
+NEWEST_REQUIREMENTS = ("ansible-core>=2.22", "passlib", "jmespath", "netaddr")
+"""It needs Python 3.13. It has provision's dependencies too, and uses the oldest's collections."""
 
 
-def program(name: str) -> Path:
+def program(name: str, *, newest: bool = False) -> Path:
     """Return the path of an Ansible program, from ``COMPAT_ANSIBLE_VENV`` if that is set."""
+    if newest:
+        return _newest() / "bin" / name
     existing_venv = os.environ.get("COMPAT_ANSIBLE_VENV")
-    return (Path(existing_venv) if existing_venv else _install()) / "bin" / name
+    return (Path(existing_venv) if existing_venv else _oldest()) / "bin" / name
 
 
 @cache
-def version() -> str:
+def version(*, newest: bool = False) -> str:
     """Return the version in the form ``ansible-core 2.19.1``."""
-    python = program("python")
+    python = program("python", newest=newest)
     code = "from ansible.release import __version__ as v; print('ansible-core', v)"
     result = subprocess.run([python, "-c", code], capture_output=True, text=True, check=True)
     return result.stdout.strip()
 
 
+def provision_with(*, newest: bool) -> tuple[list[str], dict[str, str]]:
+    """Return a command and variables with which provision finds a version of ansible-core."""
+    if not newest:
+        path = f"{os.environ['PATH']}:{program('ansible-playbook').parent}"
+        return [str(Path(sys.executable).with_name("provision"))], {"PATH": path}
+    command = [str(program("python", newest=True)), "-m", "provision"]
+    return command, {"PYTHONPATH": str(NEWEST / "path")}
+
+
 @cache
-def _install() -> Path:
-    requirements = "\n".join(REQUIREMENTS)
-    marker = HERE / ".installed"
-    HERE.mkdir(exist_ok=True)
+def _oldest() -> Path:
+    return _install(HERE, sys.executable, REQUIREMENTS)
+
+
+@cache
+def _newest() -> Path:
+    dependencies = [line for line in requires("provision-cluster") if "extra ==" not in line]
+    _install(NEWEST, _new_python(), [*NEWEST_REQUIREMENTS, *dependencies])
+    (site,) = NEWEST.glob("lib/*/site-packages")
+    (collections,) = program("python").parents[1].glob("lib/*/site-packages/ansible_collections")
+    _link(NEWEST / "path" / "provision", Path(provision.__path__[0]))
+    _link(site / collections.name, collections)
+    return NEWEST
+
+
+def _link(path: Path, target: Path) -> None:
+    path.parent.mkdir(exist_ok=True)
+    draft = path.with_name(f"{path.name}.{os.getpid()}")
+    draft.symlink_to(target)
+    draft.replace(path)
+
+
+def _new_python() -> str:
+    """Return a Python that the newest ansible-core supports."""
+    pyenv = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
+    candidates = [sys.executable, shutil.which("python3.14"), shutil.which("python3.13")]
+    candidates += map(str, pyenv.glob("versions/3.1[3-9]*/bin/python"))
+    for python in filter(None, candidates):
+        check = [python, "-c", "import sys, venv; sys.exit(sys.version_info < (3, 13))"]
+        if subprocess.run(check, capture_output=True).returncode == 0:
+            return python
+    pytest.fail("ansible-core 2.22 needs Python 3.13: put python3.13 on the PATH, or use pyenv")
+
+
+def _install(folder: Path, python: str, requirements: Sequence[str]) -> Path:
+    marker, wanted = folder / ".installed", "\n".join(requirements)
+    folder.mkdir(exist_ok=True)
     # Do not use .lock here: uv locks that file too, and would wait five minutes for this process.
-    with file_lock(HERE / ".installing", lambda holder: None):
-        if not marker.exists() or marker.read_text() != requirements:
-            venv.create(HERE)
+    with file_lock(folder / ".installing", lambda holder: None):
+        if not marker.exists() or marker.read_text() != wanted:
+            subprocess.run([python, "-m", "venv", "--without-pip", folder], check=True)
             # uv takes a tenth of pip's time, but ignores pip's configuration.
-            uv = [
-                sys.executable,
-                "-m",
-                "uv",
-                "pip",
-                "install",
-                "-q",
-                "--system-certs",
-                "-p",
-                str(HERE),
-            ]
-            if _pip_has_own_index() or subprocess.run([*uv, *REQUIREMENTS]).returncode:
-                pip = [sys.executable, "-m", "pip", "--python", str(HERE), "install", "--quiet"]
-                subprocess.run([*pip, "--no-compile", *REQUIREMENTS], check=True)
-            marker.write_text(requirements)
-    return HERE
+            uv = [sys.executable, "-m", "uv", "pip", "install", "-q", "--system-certs", "-p"]
+            if _pip_has_own_index() or subprocess.run([*uv, folder, *requirements]).returncode:
+                pip = [sys.executable, "-m", "pip", "--python", str(folder), "install", "--quiet"]
+                subprocess.run([*pip, "--no-compile", *requirements], check=True)
+            marker.write_text(wanted)
+    return folder
 
 
 def _pip_has_own_index() -> bool:

@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 from tests.compat.case import Case, all_cases
-from tests.compat.verdict import judge
+from tests.compat.tool import run_ansible, run_provision
+from tests.compat.verdict import differences, judge
 
 CASES = all_cases()
 
@@ -27,6 +28,35 @@ def test_all_cases_are_found() -> None:
 )
 def test_outcome_matches_ansible(case: Case, tmp_path: Path, pytestconfig: pytest.Config) -> None:
     judge(case, tmp_path, pytestconfig.getoption("--ansible"))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "case", [case for case in CASES if case.ansible and not case.node], ids=lambda case: case.name
+)
+def test_plugins_and_modules_of_the_newest_ansible_core_give_the_same_outcome(case, tmp_path):
+    """A module of that release behaves as under its ansible-playbook, or else as recorded."""
+    outcome, output = run_provision(case, tmp_path / "provision", newest=True)
+    if case.differs:
+        assert all(text in output for text in case.says)
+        assert tuple(run["exit"] for run in outcome["runs"]) == case.exits or not case.exits
+    elif differences(case.recorded(), outcome):
+        expected, _ = run_ansible(case, tmp_path / "ansible", newest=True)
+        assert differences(expected, outcome) == []
+
+
+CHANGED_SINCE_THE_OLDEST = {"foreign/action_plugin", "foreign/library"}
+"""The cases whose outcome a later release has changed. compatibility.md lists the reasons."""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "case", [case for case in CASES if not case.node], ids=lambda case: case.name
+)
+def test_the_newest_ansible_playbook_has_the_recorded_outcome(case, tmp_path):
+    outcome, _ = run_ansible(case, tmp_path, newest=True)
+    problems = differences(case.recorded(), outcome)
+    assert bool(problems) == (case.name in CHANGED_SINCE_THE_OLDEST), "\n".join(problems)
 
 
 @pytest.mark.parametrize("name", ["filters_general", "filters_utils", "filters_short_names"])

@@ -3,12 +3,9 @@
 import json
 import os
 import subprocess
-import sys
 import venv
 
 import pytest
-
-from tests.compat import ansible_venv
 
 MODULE = """
 import os, sys, time
@@ -23,7 +20,8 @@ DIFF = "result.update(changed=True, diff={'before': '', 'after': 'to' + 'ken\\n'
 
 
 @pytest.fixture
-def play(tmp_path):
+def play(installation, tmp_path):
+    provision, variables = installation
     for name in ("library/probe.py", "library/other.py", "module_utils/own.py"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / "library/probe.py").write_text(MODULE)
@@ -33,22 +31,10 @@ def play(tmp_path):
     def run(tasks, *options):
         book = [{"hosts": "localhost", "gather_facts": False, "tasks": tasks}]
         (tmp_path / "site.yml").write_text(json.dumps(book))
-        path = f"{os.environ['PATH']}:{ansible_venv.program('ansible').parent}"
         result = subprocess.run(
-            [
-                sys.executable,
-                "-m",
-                "provision",
-                "play",
-                "-i",
-                "localhost,",
-                "-c",
-                "local",
-                "site.yml",
-                *options,
-            ],
+            [*provision, "play", "-i", "localhost,", "-c", "local", "site.yml", *options],
             cwd=tmp_path,
-            env=os.environ | {"PATH": path},
+            env=os.environ | variables,
             capture_output=True,
             text=True,
         )

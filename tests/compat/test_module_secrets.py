@@ -3,19 +3,8 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
-import sys
-from importlib.metadata import requires
 from pathlib import Path
-
-import pytest
-
-import provision
-from tests.compat import ansible_venv
-
-NEWEST = "ansible-core>=2.22"
-"""It needs Python 3.13."""
 
 MODULE = """
 from ansible.module_utils.basic import AnsibleModule
@@ -101,37 +90,8 @@ REPORTS = {"--json": "events.json", "--junit": "junit.xml", "--html": "report.ht
 REPORTS |= {"--code-quality": "quality.json"}
 
 
-def _new_python() -> str:
-    """Return a Python that the newest ansible-core supports."""
-    pyenv = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
-    candidates = [sys.executable, shutil.which("python3.14"), shutil.which("python3.13")]
-    candidates += map(str, pyenv.glob("versions/3.1[3-9]*/bin/python"))
-    for python in filter(None, candidates):
-        check = [python, "-c", "import sys, venv; sys.exit(sys.version_info < (3, 13))"]
-        if subprocess.run(check, capture_output=True).returncode == 0:
-            return python
-    pytest.fail(f"{NEWEST} needs Python 3.13: put python3.13 on the PATH, or install it with pyenv")
-
-
-@pytest.fixture(scope="module", params=["oldest", pytest.param("newest", marks=pytest.mark.long)])
-def installation(request, tmp_path_factory) -> tuple[str, dict[str, str]]:
-    """Return a Python and an environment in which provision finds a version of ansible-core."""
-    if request.param == "oldest":
-        programs = ansible_venv.program("ansible-playbook").parent
-        return sys.executable, {"PATH": f"{os.environ['PATH']}:{programs}"}
-    folder = tmp_path_factory.mktemp("newest")
-    subprocess.run([_new_python(), "-m", "venv", folder], check=True)
-    python = str(folder / "bin" / "python")
-    dependencies = [line for line in requires("provision-cluster") if "extra ==" not in line]
-    install = [python, "-m", "pip", "install", "--quiet", "--no-compile", NEWEST, *dependencies]
-    subprocess.run(install, check=True)
-    (folder / "path").mkdir()
-    (folder / "path" / "provision").symlink_to(provision.__path__[0])
-    return python, {"PYTHONPATH": str(folder / "path")}
-
-
 def test_no_output_or_report_shows_a_no_log_parameter(installation, tmp_path: Path) -> None:
-    python, environment = installation
+    provision, environment = installation
     files = {
         "site.yml": TASKS,
         "library/sign_in.py": MODULE,
@@ -142,7 +102,7 @@ def test_no_output_or_report_shows_a_no_log_parameter(installation, tmp_path: Pa
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
-    command = [python, "-m", "provision", "play", "site.yml", "-i", "one,", "-c", "local"]
+    command = [*provision, "play", "site.yml", "-i", "one,", "-c", "local"]
     command += ["-vvv", "--diff", "-e", f"ansible_async_dir={tmp_path.name}"]
     command += [word for option in REPORTS.items() for word in option]
     result = subprocess.run(

@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
 from pathlib import Path
 
 from provision.inventory.vault import Vault
-from tests.compat import ansible_venv
-from tests.compat.tool import PROVISION
 
 TASKS = """
     - debug: {var: warnings}
@@ -31,19 +27,7 @@ class VarsModule(BaseVarsPlugin):
 """
 
 
-def play(folder: Path, tasks: str, *options: str) -> subprocess.CompletedProcess[str]:
-    (folder / "site.yml").write_text(f"- hosts: all\n  gather_facts: false\n  tasks: {tasks}")
-    path = f"{os.environ['PATH']}:{ansible_venv.program('ansible-playbook').parent}"
-    return subprocess.run(
-        [PROVISION, "play", "site.yml", "-c", "local", *options],
-        cwd=folder,
-        env=dict(os.environ, PATH=path, JUNIT_OUTPUT_DIR=str(folder), LC_ALL="C.UTF-8"),
-        capture_output=True,
-        text=True,
-    )
-
-
-def test_callbacks_receive_failures_and_diffs_but_no_secrets(tmp_path: Path) -> None:
+def test_callbacks_receive_failures_and_diffs_but_no_secrets(play, tmp_path: Path) -> None:
     settings = "[defaults]\ncallbacks_enabled = junit\nstdout_callback = minimal\n"
     (tmp_path / "ansible.cfg").write_text(settings)
     result = play(tmp_path, TASKS, "-i", "one,", "--diff", "--json", "events")
@@ -55,7 +39,7 @@ def test_callbacks_receive_failures_and_diffs_but_no_secrets(tmp_path: Path) -> 
     assert "hidden-" not in report + result.stdout + (tmp_path / "events").read_text()
 
 
-def test_a_vars_plugin_reads_encrypted_templates_once_per_group(tmp_path: Path) -> None:
+def test_a_vars_plugin_reads_encrypted_templates_once_per_group(play, tmp_path: Path) -> None:
     (tmp_path / "vars_plugins").mkdir()
     (tmp_path / "vars_plugins" / "example.py").write_text(VARS_PLUGIN)
     (tmp_path / "password").write_text("words")
@@ -86,7 +70,7 @@ class LookupModule(LookupBase):
 """
 
 
-def test_plugins_can_evaluate_text_of_the_user_but_not_of_a_node(tmp_path: Path) -> None:
+def test_plugins_can_evaluate_text_of_the_user_but_not_of_a_node(play, tmp_path: Path) -> None:
     folder = tmp_path / "collections/ansible_collections/my/tools/plugins/filter"
     folder.mkdir(parents=True)
     (folder / "evaluate.py").write_text(EVALUATING_FILTER)
@@ -99,7 +83,7 @@ def test_plugins_can_evaluate_text_of_the_user_but_not_of_a_node(tmp_path: Path)
     assert "ok=2" in result.stdout and "untrusted" in result.stdout, result.stdout + result.stderr
 
 
-def test_a_lookup_can_accept_undefined_terms(tmp_path: Path) -> None:
+def test_a_lookup_can_accept_undefined_terms(play, tmp_path: Path) -> None:
     (tmp_path / "lookup_plugins").mkdir()
     (tmp_path / "lookup_plugins" / "reverse.py").write_text(REVERSING_LOOKUP)
     tasks = """
@@ -109,7 +93,7 @@ def test_a_lookup_can_accept_undefined_terms(tmp_path: Path) -> None:
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_an_undefined_value_inside_a_term_fails_only_on_use(tmp_path: Path) -> None:
+def test_an_undefined_value_inside_a_term_fails_only_on_use(play, tmp_path: Path) -> None:
     (tmp_path / "lookup_plugins").mkdir()
     (tmp_path / "lookup_plugins" / "reverse.py").write_text(
         REVERSING_LOOKUP.replace("True", "False")
@@ -131,7 +115,7 @@ class FilterModule:
 """
 
 
-def test_ansible_is_imported_only_for_filters_that_need_it(tmp_path):
+def test_ansible_is_imported_only_for_filters_that_need_it(play, tmp_path):
     collection = tmp_path / "collections/ansible_collections/my/tools"
     files = {
         "plugins/filter/plain.py": STANDALONE_FILTERS,
@@ -152,3 +136,44 @@ def test_ansible_is_imported_only_for_filters_that_need_it(tmp_path):
     ):
         result = play(tmp_path, f'[assert: {{that: "{condition}"}}]', "-i", "one,")
         assert result.returncode == 0, result.stdout + result.stderr
+
+
+LISTING_CALLBACK = """
+from ansible.plugins.callback import CallbackBase
+
+class CallbackModule(CallbackBase):
+    def v2_playbook_on_start(self, playbook):
+        (play,) = playbook.get_plays()
+        self._display.display("will run: " + play.get_name())
+        play.get_roles()
+"""
+
+
+def test_a_callback_gets_the_names_of_the_plays_and_a_warning_for_more(play, tmp_path):
+    (tmp_path / "callback_plugins").mkdir()
+    (tmp_path / "callback_plugins" / "listing.py").write_text(LISTING_CALLBACK)
+    (tmp_path / "ansible.cfg").write_text(
+        "[defaults]\ncallbacks_enabled = ansible.posix.profile_tasks"
+    )
+    result = play(tmp_path, "[{name: Greet, debug: {}}]", "-i", "one,")
+    assert "will run: all" in result.stdout
+    assert "Greet ---" in result.stdout
+    (warning,) = [line for line in result.stderr.splitlines() if "callback plugin" in line]
+    assert "get_roles" in warning
+
+
+REGISTERING_ACTION = """
+from ansible.plugins.action import ActionBase
+
+class ActionModule(ActionBase):
+    def run(self, tmp=None, task_vars=None):
+        self.register_host_variables({"color": "blue"})
+        return {}
+"""
+
+
+def test_an_action_plugin_can_register_variables(play, tmp_path):
+    (tmp_path / "action_plugins").mkdir()
+    (tmp_path / "action_plugins" / "paint.py").write_text(REGISTERING_ACTION)
+    result = play(tmp_path, "[paint: {}, assert: {that: color == 'blue'}]", "-i", "one,")
+    assert result.returncode == 0, result.stdout + result.stderr

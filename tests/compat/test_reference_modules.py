@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.test_plugins import play
 from tests.compat.tool import PROVISION
 
 RENAME = (
@@ -24,7 +23,7 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_the_real_module_runs_an_option_that_the_node_finds_unsupported(folder: Path) -> None:
+def test_the_real_module_runs_an_option_that_the_node_finds_unsupported(play, folder: Path) -> None:
     tasks = f"""
     - {{{RENAME}, register: first}}
     - assert: {{that: [first is changed, "'_unsupported' not in first"]}}
@@ -50,7 +49,7 @@ def test_without_ansible_the_task_fails_and_names_what_to_install(folder: Path) 
     assert not list((folder / "out").iterdir())
 
 
-def test_the_real_module_runs_a_parameter_that_only_it_documents(folder: Path) -> None:
+def test_the_real_module_runs_a_parameter_that_only_it_documents(play, folder: Path) -> None:
     # In check mode, `user` only reads the accounts of this machine.
     tasks = """
     - user: {name: "{{ item.name }}", hidden: "{{ item.hidden | default(omit) }}"}
@@ -72,7 +71,9 @@ def test_the_real_module_runs_a_parameter_that_only_it_documents(folder: Path) -
         ("file: {path: x, state: absnt}", "did you mean 'absent'?"),
     ],
 )
-def test_a_typo_is_still_found_before_the_first_task(folder: Path, task: str, hint: str) -> None:
+def test_a_typo_is_still_found_before_the_first_task(
+    play, folder: Path, task: str, hint: str
+) -> None:
     tasks = f"[copy: {{content: x, dest: '{folder}/ran'}}, {task}]"
     result = play(folder, tasks, "-i", "one,", "--strict")
     assert result.returncode == 4, result.stdout + result.stderr

@@ -39,9 +39,11 @@ Completed = subprocess.CompletedProcess[str]
 Tool = Callable[[list[str], Path, dict[str, str]], Completed]
 
 
-def run_ansible(case: Case, scratch: Path, node: Node | None = None) -> tuple[dict[str, Any], str]:
+def run_ansible(
+    case: Case, scratch: Path, node: Node | None = None, *, newest: bool = False
+) -> tuple[dict[str, Any], str]:
     """Run a case with ansible-playbook; return the outcome and the output."""
-    program = ansible_venv.program("ansible-playbook")
+    program = ansible_venv.program("ansible-playbook", newest=newest)
     environment = {
         "ANSIBLE_PIPELINING": "1",
         "ANSIBLE_NOCOLOR": "1",
@@ -52,23 +54,34 @@ def run_ansible(case: Case, scratch: Path, node: Node | None = None) -> tuple[di
         "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=5s",
         "PATH": f"{program.parent}:{os.environ['PATH']}",
     }
-    return _run(case, scratch, node, _ansible_playbook, environment)
+    return _run(case, scratch, node, partial(_start, [program]), environment)
 
 
 def run_provision(
-    case: Case, scratch: Path, node: Node | None = None, *, as_ansible: bool = False
+    case: Case,
+    scratch: Path,
+    node: Node | None = None,
+    *,
+    as_ansible: bool = False,
+    newest: bool = False,
 ) -> tuple[dict[str, Any], str]:
     """Run a case with `provision play`; return the outcome and the output."""
     environment = {"PROVISION_AS_ANSIBLE": "1"} if as_ansible else {}
+    if newest:
+        command, variables = ansible_venv.provision_with(newest=True)
+        tool = partial(_start, [*command, "play"])
+        return _run(case, scratch, node, tool, environment | variables)
     if case.ansible:
         programs = ansible_venv.program("ansible-playbook").parent
         environment["PATH"] = f"{os.environ['PATH']}:{programs}"
     return _run(case, scratch, node, _provision_play, environment)
 
 
-def _ansible_playbook(arguments: list[str], folder: Path, env: dict[str, str]) -> Completed:
+def _start(
+    command: list[Any], arguments: list[str], folder: Path, env: dict[str, str]
+) -> Completed:
     return subprocess.run(
-        [ansible_venv.program("ansible-playbook"), *arguments],
+        [*command, *arguments],
         cwd=folder,
         env=env,
         stdin=subprocess.DEVNULL,

@@ -36,8 +36,9 @@ def judge(case: Case, scratch: Path, mode: str | None, node: Node | None = None)
 
 
 def _run_ansible(case: Case, scratch: Path, mode: str, node: Node | None) -> dict[str, Any]:
-    outcome, output = tool.run_ansible(case, scratch, node)
-    recording = {"by": ansible_venv.version(), "case": case.checksum, **outcome}
+    newest = bool(case.since)
+    outcome, output = tool.run_ansible(case, scratch, node, newest=newest)
+    recording = {"by": ansible_venv.version(newest=newest), "case": case.checksum, **outcome}
     if mode == "record":
         if recording != case.recorded():
             case.recording.write_text(json.dumps(recording, indent=1, ensure_ascii=False) + "\n")

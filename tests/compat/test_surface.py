@@ -1,0 +1,78 @@
+"""Compare what ansible-core offers with what provision accepts, so that a new gap shows up."""
+
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from provision.cli.known_settings import SETTINGS
+from provision.errors import TemplateError
+from provision.installed_ansible import NEWEST_FOLLOWED, OLDEST_FOLLOWED
+from provision.playbook.keywords import keywords_of
+from provision.runner.catalog import catalog
+from provision.templating.environment import native_environment
+from provision.templating.lookups import find_lookup
+from tests.compat import ansible_venv
+
+NO_GAPS = {
+    "role keyword role",  # the role's name
+    "defaults.inventory is a pathlist",  # read as a list of paths, unless it lists hosts
+    # The code that uses these two converts them.
+    "defaults.fact_caching_connection is a string",
+    "defaults.python_module_rlimit_nofile is a string",
+}
+KINDS = {
+    **dict.fromkeys(("str", "string"), ("text",)),
+    **dict.fromkeys(("bool", "boolean"), ("flag",)),
+    **dict.fromkeys(("int", "integer"), ("number", "limit", "count")),
+    "list": ("list",),
+    "path": ("path",),
+    "pathspec": ("paths",),
+}
+
+
+@pytest.fixture(scope="module", params=["oldest", pytest.param("newest", marks=pytest.mark.long)])
+def is_newest(request):
+    return request.param == "newest"
+
+
+def gaps(surface):
+    for level, names in surface["keywords"].items():
+        yield from (f"{level} keyword {name}" for name in names if name not in keywords_of(level))
+    modules = catalog()
+    for module, names in surface["modules"].items():
+        spec = modules.own(module)
+        if spec is None or modules.is_open_ended(spec):  # Ansible's own module runs.
+            continue
+        known = {name for param in spec.params for name in (param.name, *param.aliases)}
+        known |= {*dict(spec.refused), "free_form", "free-form"}
+        yield from (f"{module}.{name}" for name in names if name not in known)
+    for setting in SETTINGS:
+        name = f"{setting.section}.{setting.key}"
+        kind = surface["settings"].get(name)
+        if kind and setting.kind not in KINDS.get(kind, ()):
+            yield f"{name} is a {kind}"
+    environment = native_environment()
+    for kind, known in (("filters", environment.filters), ("tests", environment.tests)):
+        yield from (f"{kind}.{name}" for name in surface[kind] if name not in known)
+    for name in surface["lookups"]:
+        try:
+            find_lookup(name)
+        except TemplateError:
+            yield f"lookups.{name}"
+
+
+def test_provision_has_the_keywords_parameters_and_plugins_of_ansible_core(is_newest):
+    python = ansible_venv.program("python", newest=is_newest)
+    program = Path(__file__).with_name("surface.py")
+    result = subprocess.run([python, "-I", program], capture_output=True, text=True, input="")
+    assert result.returncode == 0, result.stderr
+    surface = json.loads(result.stdout)
+    assert len(surface["modules"]) > 60
+    assert sorted(set(gaps(surface)) - NO_GAPS) == []
+
+
+def test_the_tested_releases_are_those_that_provision_follows(is_newest):
+    major, minor = NEWEST_FOLLOWED if is_newest else OLDEST_FOLLOWED
+    assert ansible_venv.version(newest=is_newest).startswith(f"ansible-core {major}.{minor}.")
