@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from posixpath import normpath
 
+from provision.access.swarm import RESTART_LABEL
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import Quorum, require_without
@@ -23,6 +24,7 @@ from provision.cluster.survey.interruption import of_tasks
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import departures, services_with_data
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
+from provision.cluster.swarm.restart_steps import FinishRestarts
 from provision.errors import MachineError, UsageError
 
 Plan = list[Step[Operation]]
@@ -265,7 +267,10 @@ def _new_role(snapshot: Snapshot, name: str, declaration: Declaration) -> Plan:
     expected = _violations(snapshot, name, Role=node.swarm)
     if node.availability == "drain":  # The cluster drains its managers.
         expected = _evictions(snapshot, name, [name]) + of_ended_tasks(snapshot.survey, name)
-    plan: Plan = [steps.Declare(f"{name} as a {node.swarm}", declaration, expected=expected)]
+    plan: Plan = []
+    if any(RESTART_LABEL in member.labels for member in snapshot.state.members or ()):
+        plan.append(FinishRestarts(activates=True))  # The playbook sets every node's availability.
+    plan.append(steps.Declare(f"{name} as a {node.swarm}", declaration, expected=expected))
     for part in parts:
         plan += [RunPlaybook(part), AwaitHealthy("consul" if part == "consul" else "swarm")]
     return [*plan, steps.FinishRole(name, parts)]

@@ -162,7 +162,10 @@ def _swarm_part(node: Node, record: Mapping[str, Any]) -> tuple[str, list[Awaite
 
 
 def _require_containers(operation: Operation, node: Node, earlier: Collection[str]) -> None:
-    hint = f"repair the node, or run `provision node activate {node.name}` to use it as it is"
+    hint = (
+        "if a setting of Docker is the cause, correct it and run `provision up`; otherwise repair "
+        f"the node, or run `provision node activate {node.name}` to use it as it is"
+    )
     try:
         require_containers(operation, node, earlier, hint=hint)
     except MachineError:

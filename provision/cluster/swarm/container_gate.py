@@ -20,6 +20,10 @@ _GOSSIP_TIMEOUT = 150.0
 """The other nodes look for a restarted manager only once per minute."""
 
 
+class ContainersFail(MachineError):
+    """The test container fails on a node, which therefore stays out of service."""
+
+
 def earlier_failures(operation: Operation, node: Node) -> list[str]:
     """Return what fails before a restart. It does not stop the command, which may be its repair."""
     failures = _failures(operation, node)
@@ -34,7 +38,7 @@ def earlier_failures(operation: Operation, node: Node) -> list[str]:
 def require_containers(
     operation: Operation, node: Node, earlier: Collection[str], *, hint: str
 ) -> None:
-    """Raise MachineError if the test container fails in a new way."""
+    """Raise ContainersFail if the test container fails in a new way."""
     if trial.IMAGE in earlier or trial.START in earlier:  # There is nothing to compare with.
         return
     for _ in attempts(_TIMEOUT, 2):
@@ -45,7 +49,7 @@ def require_containers(
         if not new:
             return
     findings = findings_of(operation.view, node, new)
-    raise MachineError(
+    raise ContainersFail(
         "a test container does not work:" + "".join(f"\n  {f}" for f in findings),
         host=node.name,
         hint=hint,

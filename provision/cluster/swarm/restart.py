@@ -39,7 +39,7 @@ from provision.cluster.swarm.after_restart import (
     release_unneeded_pause,
     start_stopped_services,
 )
-from provision.cluster.swarm.container_gate import earlier_failures
+from provision.cluster.swarm.container_gate import ContainersFail, earlier_failures
 from provision.cluster.swarm.drain import (
     DRAIN_TIMEOUT,
     MOVE_HINT,
@@ -77,10 +77,14 @@ def unlock_and_repair(operation: Operation) -> Sequence[Node]:
     return unlocked
 
 
-def resume(operation: Operation, names: Collection[str] = ()) -> None:
+def resume(operation: Operation, names: Collection[str] = (), *, activates: bool = False) -> None:
     """Finish interrupted restarts on some or all nodes. Warn of those that fail.
 
+    Parameters:
+        activates: the caller goes on to activate the nodes, even if their restart is unfinished.
+
     Raises:
+        ContainersFail: it would activate a node whose containers do not work.
         MachineError: other nodes are still paused for one. Activating them would start its tasks
             without their data.
     """
@@ -90,6 +94,8 @@ def resume(operation: Operation, names: Collection[str] = ()) -> None:
         try:
             finish_restart(operation, node, DRAIN_TIMEOUT)
         except (ProvisionError, NoAnswer) as error:
+            if activates and isinstance(error, ContainersFail):
+                raise
             with suppress(NoAnswer):
                 if hold.awaited(members(operation.view, answering_manager(operation.view))):
                     raise MachineError(

@@ -124,9 +124,10 @@ class ConfigureEngines(Step[Operation]):
 
 @dataclass(frozen=True, slots=True)
 class FinishRestarts(Step[Operation]):
-    """Bring back some or all of the nodes whose restart was interrupted."""
+    """Bring back some or all of the nodes whose restart was interrupted; see ``restart.resume``."""
 
     names: Sequence[str] = ()
+    activates: bool = False
 
     repairs = True
 
@@ -134,7 +135,7 @@ class FinishRestarts(Step[Operation]):
         return f"finish the interrupted restart of {', '.join(self.names) or 'any node'}"
 
     def run(self, operation: Operation, /) -> None:
-        restart.resume(operation, self.names)
+        restart.resume(operation, self.names, activates=self.activates)
 
 
 @dataclass(frozen=True, slots=True)

@@ -175,6 +175,14 @@ def test_a_node_without_working_containers_stays_drained_and_ends_each_attempt(l
     assert availabilities(lab) == ["active"] * 3
 
 
+@pytest.mark.parametrize("line", ["bootstrap", "bootstrap swarm", "node promote 3", "up"])
+def test_no_other_command_activates_a_node_without_working_containers(lab, line):
+    outdate(lab, "libbroken")
+    lab.run("node upgrade", 1)
+    assert "lab-node-2 cannot start a container" in lab.run(line, 1)
+    assert availabilities(lab) == ["active", "drain", "active"]
+
+
 def test_a_fault_from_before_the_upgrade_is_only_a_warning(lab):
     outdate(lab, "curl")
     lab[2].write("container-faults", "outward")

@@ -124,7 +124,7 @@ class PrepareNodes(BootstrapStep):
         ownership.record_forming(operation.cluster, operation.sessions, self.parts)
         replacement.put_back(operation)
         if self.finishes_restarts:  # The playbook would activate the nodes that they have paused.
-            restart.resume(operation)
+            restart.resume(operation, activates="swarm" in self.parts)
         if "swarm" in self.parts:
             rejoin.remember_labels(operation)
             trust_everywhere(operation)

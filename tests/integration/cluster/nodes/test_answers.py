@@ -164,6 +164,11 @@ def test_a_bad_update_reaches_one_node_and_status_waits_for_the_command(cluster)
     assert cluster.sh(1, "dpkg-query -W lib").split() == ["lib", "1"]
     assert cluster.places("api") == {cluster.node(1)}
     assert status()["at_work"] is None
+    assert "cannot start a container" in cluster("bootstrap", expect=1)
+    assert cluster.sh(1, "docker node ls --format '{{.Availability}}'").split() == [
+        "Active",
+        "Drain",
+    ]
 
     cluster.sh(2, f"{OFFER}offer lib 3 'mv /root/runc /usr/sbin/runc'")
     cluster("node upgrade 2 --yes")
