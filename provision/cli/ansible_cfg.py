@@ -23,6 +23,7 @@ from provision import text_files
 from provision.agent.spec import FALSE_WORDS, TRUE_WORDS
 from provision.cli.known_settings import (
     AS_ANSIBLE_SETTINGS,
+    OTHER_PLACES,
     SETTINGS,
     UNUSED_VARIABLES,
     Setting,
@@ -37,6 +38,8 @@ if TYPE_CHECKING:
 
 AS_ANSIBLE = "PROVISION_AS_ANSIBLE"
 """The environment variable that turns off the runner's tolerances."""
+HIDE_VAULT_DIFFS = "PROVISION_HIDE_VAULT_DIFFS"
+"""The environment variable that keeps the values of a vault out of diffs."""
 OPTIONS = {
     "become_method": "become_method",
     "become_password_file": "become_password_file",
@@ -80,12 +83,14 @@ class AnsibleSettings:
         unused: settings that have an effect in Ansible, but not in provision.
         values: the settings by ``Setting.field``.
         as_ansible: whether `AS_ANSIBLE` is on.
+        hides_vault_diffs: whether `HIDE_VAULT_DIFFS` is on.
     """
 
     file: Path | None = None
     unused: list[str] = field(default_factory=list)
     values: dict[str, Any] = field(default_factory=dict)
     as_ansible: bool = False
+    hides_vault_diffs: bool = False
 
     def get(self, name: str, default: Any = None) -> Any:
         return self.values.get(name, default)
@@ -99,6 +104,16 @@ class AnsibleSettings:
             options[option] = options[option] or self.get(name, False)
         if options["connection"] is None and self.get("transport") != "smart":
             options["connection"] = self.get("transport")
+
+    @property
+    def for_inventory(self) -> dict[str, Any]:
+        """Return the keyword arguments of ``load_inventory`` that these settings determine."""
+        return {
+            "merges": self.get("hash_behaviour") == "merge",
+            "group_names": self.get("transform_invalid_group_chars", "ignore"),
+            "ignored_extensions": self.get("inventory_ignore"),
+            "ignored_patterns": self.get("inventory_ignore_regex", ()),
+        }
 
     @property
     def roles_path(self) -> tuple[Path, ...]:
@@ -194,10 +209,14 @@ def read_settings(
     """
     settings = AnsibleSettings(_find_file(environment, trust_folder))
     settings.as_ansible = _flag(environment.get(AS_ANSIBLE) or "no", f"${AS_ANSIBLE}")
+    hide_diffs = environment.get(HIDE_VAULT_DIFFS) or "no"
+    settings.hides_vault_diffs = _flag(hide_diffs, f"${HIDE_VAULT_DIFFS}")
     file_values = _read_file(settings.file) if settings.file else {}
     used = (*SETTINGS, *(AS_ANSIBLE_SETTINGS if settings.as_ansible else ()))
     for setting in used:
         file_text = file_values.pop((setting.section, setting.key), None)
+        if other_place := OTHER_PLACES.get(setting.key):
+            file_text = file_values.pop(other_place, file_text)
         text = environment.get(setting.variable)
         folder, source = Path.cwd(), f"${setting.variable}"
         if text is None and settings.file:

@@ -89,8 +89,7 @@ def configured_inventory(sources: Sequence[str], vault: Vault | None = None) -> 
     inventory = load_inventory(
         sources,
         vault=vault or passwords.current().for_vault(str(Path.cwd())),
-        merges=configured.get("hash_behaviour") == "merge",
-        group_names=configured.get("transform_invalid_group_chars", "ignore"),
+        **configured.for_inventory,
     )
     add_users_inventories(inventory)
     return inventory

@@ -46,6 +46,18 @@ SETTINGS = (
     *_settings(
         "defaults",
         ("inventory", "list", "-i"),
+        (
+            "inventory_ignore_extensions",
+            "list",
+            "files to leave out of a folder in -i; also `ignore_extensions` in `[inventory]`",
+            "ANSIBLE_INVENTORY_IGNORE",
+        ),
+        (
+            "inventory_ignore_patterns",
+            "list",
+            "regular expressions for more of them; also `ignore_patterns` in `[inventory]`",
+            "ANSIBLE_INVENTORY_IGNORE_REGEX",
+        ),
         ("roles_path", "paths", "folders of roles"),
         ("collections_path", "paths", "folders of collections"),
         ("library", "paths", "folders of modules"),
@@ -192,6 +204,12 @@ SETTINGS = (
         ("skip", "list", "--skip-tags", "ANSIBLE_SKIP_TAGS"),
     ),
 )
+
+OTHER_PLACES = {
+    "inventory_ignore_extensions": ("inventory", "ignore_extensions"),
+    "inventory_ignore_patterns": ("inventory", "ignore_patterns"),
+}
+"""Another section and key of some settings. It has priority."""
 
 AS_ANSIBLE_SETTINGS = (
     Setting(

@@ -73,8 +73,7 @@ class PlaybookReader:
             list(sources),
             vault=self._vault,
             strict=self._strict,
-            merges=self._configured.get("hash_behaviour") == "merge",
-            group_names=self._configured.get("transform_invalid_group_chars", "ignore"),
+            **self._configured.for_inventory,
         )
         add_users_inventories(inventory)
         self._variables["groups"] = inventory.groups_map()

@@ -17,7 +17,7 @@ def as_list(inventory: Inventory) -> dict[str, Any]:
         for host in inventory.hosts.values()
         if inventory.variables(host)
     }
-    exported: dict[str, Any] = {"_meta": {"hostvars": hostvars}}
+    exported: dict[str, Any] = {"_meta": {"hostvars": hostvars, "profile": "inventory_legacy"}}
     queue = [inventory.groups["all"]]
     while queue:
         group = queue.pop(0)
@@ -26,11 +26,11 @@ def as_list(inventory: Inventory) -> dict[str, Any]:
         body: dict[str, list[str]] = {}
         if hosts := [host.name for host in group.hosts]:
             body["hosts"] = hosts
-        if children := [child.name for child in _visible_children(group)]:
+        if children := [child.name for child in group.children]:
             body["children"] = children
         if body:
             exported[group.name] = body
-        queue[:0] = _visible_children(group)
+        queue[:0] = group.children
     if "all" in exported:
         exported["all"].pop("hosts", None)
     return exported
@@ -52,10 +52,6 @@ def _lines(group: Group, depth: int) -> Iterator[str]:
 
 def _indent(depth: int) -> str:
     return "  |" * depth + ("--" if depth else "")
-
-
-def _visible_children(group: Group) -> list[Group]:
-    return [child for child in group.children if child.name != "ungrouped" or child.hosts]
 
 
 def _json_value(value: Any) -> Any:

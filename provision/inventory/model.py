@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -130,6 +130,7 @@ class InventoryData:
 
     Attributes:
         source: the inventory source that is being read.
+        ignored_extensions, ignored_patterns: as for ``load_inventory``.
         warnings: probable mistakes in the sources.
     """
 
@@ -139,12 +140,17 @@ class InventoryData:
         self.hosts: dict[str, Host] = {}
         self.groups: dict[str, Group] = {}
         self.source: str | None = None
+        self.ignored_extensions: Sequence[str] | None = None
+        self.ignored_patterns: Sequence[str] = ()
         self.warnings: list[str] = []
         self.group("all").add_child(self.group("ungrouped"))
 
     def new(self) -> InventoryData:
         """Return an empty inventory with the same settings."""
-        return InventoryData(self.merges, self.group_names)
+        data = InventoryData(self.merges, self.group_names)
+        data.ignored_extensions = self.ignored_extensions
+        data.ignored_patterns = self.ignored_patterns
+        return data
 
     def group(self, name: str, at: Location | None = None) -> Group:
         """Return a group, and create it if necessary."""

@@ -55,6 +55,8 @@ def load_inventory(
     strict: bool = True,
     merges: bool = False,
     group_names: str = "ignore",
+    ignored_extensions: Sequence[str] | None = None,
+    ignored_patterns: Sequence[str] = (),
 ) -> Inventory:
     """Read inventory sources. Variables of later sources have the higher precedence.
 
@@ -67,11 +69,15 @@ def load_inventory(
         group_names: how to treat characters in group names that are invalid in variable names:
             ``ignore`` them, ``never`` replace them but warn, replace them ``silently``, or
             ``always`` replace them and warn.
+        ignored_extensions: the files in folders that are no sources, instead of the usual ones.
+        ignored_patterns: regular expressions for the names of more such files and folders.
 
     Raises:
         InventoryError: a source cannot be read or is invalid.
     """
-    data, folders = _read(sources, vault, strict, InventoryData(merges, group_names))
+    data = InventoryData(merges, group_names)
+    data.ignored_extensions, data.ignored_patterns = ignored_extensions, ignored_patterns
+    data, folders = _read(sources, vault, strict, data)
     return Inventory(data, folders, vault, sources)
 
 
@@ -100,7 +106,7 @@ def _read(
         elif not strict and not _exists(path):
             data.warnings.append(f"there is no inventory {path}; {STRICT_HINT}")
         else:
-            parts += _parts_of(path, vault)
+            parts += _parts_of(path, vault, data)
             folders.append(_variables_folder(path))
     if any(part.plugin_at for part in parts):
         parts = _with_ansible(parts, sources, vault, strict)
@@ -154,7 +160,7 @@ def _read_host_list(source: str, data: InventoryData) -> None:
         data.add_entry(entry, data.groups["ungrouped"], Location(f"inventory '{source}'"))
 
 
-def _parts_of(path: Path, vault: Vault | None) -> Iterator[_Part]:
+def _parts_of(path: Path, vault: Vault | None, data: InventoryData) -> Iterator[_Part]:
     at = Location(str(path))
     if not _exists(path):
         raise InventoryError(
@@ -165,8 +171,8 @@ def _parts_of(path: Path, vault: Vault | None) -> Iterator[_Part]:
     with _inventory_errors(path):
         if path.is_dir():
             for entry in sorted(path.iterdir(), key=lambda entry: entry.name):
-                if not _is_ignored(entry):
-                    yield from _parts_of(entry, vault)
+                if not _is_ignored(entry, data.ignored_extensions, data.ignored_patterns):
+                    yield from _parts_of(entry, vault, data)
         elif is_script(path):
             yield _Part(str(path), partial(read_script, path), is_script=True)
         else:
@@ -193,10 +199,17 @@ def _exists(path: Path) -> bool:
         return False
 
 
-def _is_ignored(entry: Path) -> bool:
+def _is_ignored(entry: Path, extensions: Sequence[str] | None, patterns: Sequence[str]) -> bool:
+    name = entry.name
+    try:
+        if name.startswith(".") or any(re.search(pattern, name) for pattern in patterns):
+            return True
+    except re.error as error:
+        message = f"the pattern {error.pattern!r} for ignored inventories is not valid: {error}"
+        raise InventoryError(message, hint="correct ignore_patterns in ansible.cfg") from None
     if entry.is_dir():
-        return entry.name in IGNORED_FOLDERS or entry.name.startswith(".")
-    return entry.name.startswith(".") or entry.name.endswith((*IGNORED_EXTENSIONS, ".ini~"))
+        return name in IGNORED_FOLDERS
+    return name.endswith(IGNORED_EXTENSIONS if extensions is None else tuple(extensions))
 
 
 def _parse_file(path: Path, vault: Vault | None) -> _Part:

@@ -206,7 +206,7 @@ def test_a_missing_source_is_an_error(tmp_path: Path) -> None:
 def test_list_and_graph_match_ansibles_format(tmp_path: Path) -> None:
     inventory = ini(tmp_path, "lone\n[web]\nw1 x=1\n[prod:children]\nweb\n")
     assert as_list(inventory) == {
-        "_meta": {"hostvars": {"w1": {"x": 1}}},
+        "_meta": {"hostvars": {"w1": {"x": 1}}, "profile": "inventory_legacy"},
         "all": {"children": ["ungrouped", "prod"]},
         "ungrouped": {"hosts": ["lone"]},
         "prod": {"children": ["web"]},
