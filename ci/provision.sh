@@ -34,6 +34,9 @@ if [ "$command" != drift ]; then
   export PROVISION_CLUSTER="${PROVISION_CLUSTER:-ci-$job}"
 fi
 
+# The log and the reports of a job have more readers than the vault.
+export PROVISION_HIDE_VAULT_DIFFS="${PROVISION_HIDE_VAULT_DIFFS:-1}"
+
 case $command in
   test)
     status=0

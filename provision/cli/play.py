@@ -363,6 +363,7 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
         verbosity=values["verbosity"],
         strict=values["strict"],
         as_ansible=configured.as_ansible,
+        hides_vault_diffs=configured.hides_vault_diffs,
         inject_facts=configured.get("inject_fact_vars", True),
         remote_tmp=configured.get("remote_tmp"),
     )

@@ -14,6 +14,7 @@ from binascii import hexlify, unhexlify
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from functools import cached_property, lru_cache
+from typing import ClassVar
 
 from provision.errors import DataError
 
@@ -35,7 +36,12 @@ class Vault:
     Parameters:
         passwords: the passwords by vault ID. Decryption tries the password for the ID in the text's
             header first, then all others.
+
+    Attributes:
+        plaintexts: everything that this process has decrypted, with any vault's passwords.
     """
+
+    plaintexts: ClassVar[set[bytes]] = set()
 
     def __init__(self, passwords: Mapping[str, str | bytes]) -> None:
         self.secrets = {
@@ -84,6 +90,7 @@ class Vault:
         for name in vault_ids:
             plain = _try_decrypt(self.secrets[name], salt, mac, sealed)
             if plain is not None:
+                self.plaintexts.add(plain)
                 return plain
         tried_ids = ", ".join(vault_ids)
         raise DataError(

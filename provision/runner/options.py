@@ -61,6 +61,7 @@ class RunOptions:
             ``{host}``, ``{uid}`` and codes such as ``%Y`` for the template's modification time.
         strict: Treat an unknown tag or a missing file of ``vars_files`` as an error.
         as_ansible: Fail and report changes where Ansible does, without provision's tolerances.
+        hides_vault_diffs: Show no diff that contains a value from a vault.
         remote_tmp: The default of ``ansible_remote_tmp``.
         inject_facts: Also offer facts as variables, such as ``ansible_hostname``.
     """
@@ -110,6 +111,7 @@ class RunOptions:
     ansible_managed: str = "Ansible managed"
     strict: bool = False
     as_ansible: bool = False
+    hides_vault_diffs: bool = False
     remote_tmp: str | None = None
     inject_facts: bool = True
 

@@ -26,6 +26,7 @@ from provision.runner.run_secrets import RunSecrets
 from provision.runner.variables import magic
 from provision.runner.variables.collected import CollectedVariables
 from provision.runner.variables.layers import Layers
+from provision.runner.vault_diffs import without_vault_diffs
 from provision.templating import Scope, Templar
 from provision.templating.filters.mappings import combine
 from provision.transport.session import Session, Sessions
@@ -123,6 +124,8 @@ class RunState:
 
     def publish(self, event: Event) -> None:
         """Pass an event to every subscriber, one event at a time."""
+        if self.options.hides_vault_diffs:
+            event = without_vault_diffs(event)
         event = self.secrets.hide_in(event)
         with self._publish_lock:
             for subscriber in self._subscribers:

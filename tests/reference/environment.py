@@ -30,6 +30,8 @@ SECTIONS = {
         "PROVISION_DEBIAN_ARCHIVE": "URL of Debian's archive, for "
         "[releases that mirrors have dropped](drivers.md).",
         "PROVISION_CLOUD_IMAGES": "Mirror of Debian's cloud images, for [VMs](../machines.md).",
+        "PROVISION_HIDE_VAULT_DIFFS": "`1` makes `provision play` hide each diff that contains a "
+        "value from a vault. [CI jobs](../ci.md#vaults) set it.",
         "PROVISION_AS_ANSIBLE": "`1` runs `provision play` "
         "[without its tolerances](compatibility.md#run-without-tolerances).",
         "PROVISION_PARENT": "Set by `node upgrade --playbook`, so that the playbook's commands do "
