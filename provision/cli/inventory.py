@@ -124,7 +124,7 @@ def inventory(
     if name is not None:
         _print_json(loaded_inventory.variables(_host(loaded_inventory, name)))
     elif mode == "graph":
-        click.echo(as_graph(loaded_inventory))
+        click.echo(as_graph(loaded_inventory), nl=False)
     else:
         _print_json(as_list(loaded_inventory))
 
