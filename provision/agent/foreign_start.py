@@ -162,6 +162,10 @@ class _Secrets:
         values = set(self._tracker.flush()) if self._tracker else set()
         for module in self._modules:
             values.update(getattr(module, "no_log_values", ()))
+        if not values:  # A later release of ansible-core may keep them in yet another place.
+            for module in self._modules:
+                options = getattr(module, "argument_spec", None)
+                values.update(_no_log_values(options, getattr(module, "params", None)))
         texts = [
             os.fsdecode(value) if isinstance(value, bytes) else str(value)
             for value in values
@@ -169,6 +173,21 @@ class _Secrets:
         ]
         if texts:
             os.write(2, "\n{}{}\n".format(SECRETS_PREFIX, json.dumps(texts)).encode("ascii"))
+
+
+def _no_log_values(options: Any, params: Any, is_secret: bool = False) -> List[Any]:
+    """Return the texts and numbers in the parameters that a module declares as ``no_log``."""
+    if isinstance(params, list):
+        return [value for item in params for value in _no_log_values(options, item, is_secret)]
+    if not isinstance(params, dict):
+        is_text_or_number = isinstance(params, (str, int, float)) and not isinstance(params, bool)
+        return [params] if is_secret and is_text_or_number else []
+    values = []
+    for name, item in params.items():
+        option = (options or {}).get(name) or {}
+        is_inner_secret = is_secret or bool(option.get("no_log"))
+        values += _no_log_values(option.get("options"), item, is_inner_secret)
+    return values
 
 
 def _run(request: Dict[str, Any], secrets: _Secrets) -> int:

@@ -125,3 +125,16 @@ def test_no_output_or_report_shows_a_no_log_parameter(installation, tmp_path: Pa
     assert 'failures="0"' in next((tmp_path / "junit").iterdir()).read_text()
     for name, text in texts.items():
         assert [line for line in text.splitlines() if "hidden-" in line] == [], name
+
+
+def test_a_secret_is_hidden_even_if_ansible_core_does_not_name_it(play, tmp_path):
+    (tmp_path / "library").mkdir()
+    (tmp_path / "library" / "sign_in.py").write_text(MODULE)
+    code = "module.no_log_values.clear(); module.fail_json(msg='refused ' + token)"
+    tasks = f"""
+    - {{sign_in: {{token: "{{{{ 'hid' ~ 'den-1' }}}}", code: "{code}"}}, ignore_errors: true}}
+    - sign_in: {{nested: {{key: "{{{{ 'hid' ~ 'den-2' }}}}"}}, code: "{code}"}}
+    """
+    result = play(tmp_path, tasks, "-i", "one,")
+    assert result.stdout.count('"msg": "refused ********"') == 2, result.stdout
+    assert "hidden-" not in result.stdout + result.stderr

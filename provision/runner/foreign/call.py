@@ -10,7 +10,7 @@ from typing import Any
 
 from provision.agent.foreign_start import SECRETS_PREFIX
 from provision.errors import TaskFailed
-from provision.installed_ansible import installed_ansible
+from provision.installed_ansible import NEWEST_FOLLOWED, installed_ansible
 from provision.playbook.foreign import ForeignSpec
 from provision.runner.context import TaskContext
 from provision.runner.foreign.program import Executable, program_of
@@ -88,7 +88,10 @@ def _texts(values: Any) -> list[str]:
 def _results_keep_secrets() -> bool:
     """Return whether Ansible's library leaves secrets in results, where later tasks find them."""
     ansible = installed_ansible()
-    return ansible is not None and (ansible.core / "module_utils" / "secrets.py").is_file()
+    if ansible is None:
+        return False
+    has_registry = (ansible.core / "module_utils" / "secrets.py").is_file()
+    return has_registry or ansible.release > NEWEST_FOLLOWED
 
 
 def _internal_params(context: TaskContext) -> dict[str, Any]:
