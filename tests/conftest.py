@@ -95,7 +95,7 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> LoadFil
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--ansible",
-        choices=("verify", "record"),
+        choices=("verify", "newest", "record"),
         help="run the compatibility cases with ansible-playbook too: 'verify' compares its results "
-        "with the recorded ones, 'record' replaces them",
+        "with the recorded ones, 'newest' does so with the newest release, 'record' replaces them",
     )

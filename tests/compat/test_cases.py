@@ -45,20 +45,6 @@ def test_plugins_and_modules_of_the_newest_ansible_core_give_the_same_outcome(ca
         assert differences(expected, outcome) == []
 
 
-CHANGED_SINCE_THE_OLDEST = {"foreign/action_plugin", "foreign/library"}
-"""The cases whose outcome a later release has changed. compatibility.md lists the reasons."""
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    "case", [case for case in CASES if not case.node], ids=lambda case: case.name
-)
-def test_the_newest_ansible_playbook_has_the_recorded_outcome(case, tmp_path):
-    outcome, _ = run_ansible(case, tmp_path, newest=True)
-    problems = differences(case.recorded(), outcome)
-    assert bool(problems) == (case.name in CHANGED_SINCE_THE_OLDEST), "\n".join(problems)
-
-
 @pytest.mark.parametrize("name", ["filters_general", "filters_utils", "filters_short_names"])
 def test_filters_of_collections_give_the_same_results_without_ansible(
     name: str, tmp_path: Path
