@@ -83,7 +83,9 @@ def _stable(properties):
 
 def returned(result):
     if "stat" in result:
-        return _stable(result["stat"])
+        properties = _stable(result["stat"])
+        properties.pop("disk_usage_bytes", None)  # The reference has it only since 2.21.
+        return properties
     return {
         **{entry["path"]: _stable(entry) for entry in result["files"]},
         "matched": result["matched"],

@@ -89,24 +89,19 @@ def load(task: ModuleTask, create: bool) -> Optional[str]:
     encoding = _encoding(task)
     try:
         return files.read_bytes(path).decode(encoding, "surrogateescape")
-    except UnicodeError as error:
+    except (LookupError, UnicodeError) as error:
         raise task.fail(f"cannot read the file as {encoding}: {error}") from None
 
 
 def _encoding(task: ModuleTask) -> str:
-    encoding: str = task.args.get("encoding") or "utf-8"
-    try:
-        "".encode(encoding)
-    except LookupError as error:
-        raise task.fail(f"cannot read the file as {encoding}: {error}") from None
-    return encoding
+    return str(task.args.get("encoding") or "utf-8")
 
 
 def _encode(task: ModuleTask, text: str) -> bytes:
     encoding = _encoding(task)
     try:
         return text.encode(encoding, "surrogateescape")
-    except UnicodeError as error:
+    except (LookupError, UnicodeError) as error:  # an empty file decodes with any name
         raise task.fail(f"cannot write the file as {encoding}: {error}") from None
 
 
