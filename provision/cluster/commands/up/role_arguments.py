@@ -16,6 +16,15 @@ from provision.runner.actions.validate_argument_spec import find_errors, is_tole
 
 _ROLES = ("docker", "consul", "swarm")
 
+_FORMATS = {
+    "consul_log_level": (
+        "trace|debug|info|warn|err|error",
+        "one of TRACE, DEBUG, INFO, WARN, ERROR",
+    ),
+    "docker_log_max_size": (r"[\d.]+ ?[kmgtp]?i?b?", "a size such as 50m"),
+}
+"""What the programs accept as text, and its description. Other settings can override these two."""
+
 
 def check(cluster: Cluster, *, install: bool) -> list[str]:
     """Return a warning for each variable on which a playbook may fail later.
@@ -44,6 +53,10 @@ def check(cluster: Cluster, *, install: bool) -> list[str]:
                 fatal[line] = None
             else:
                 later[line] = None
+        for node, name, expected in _malformed(role, values):
+            later[f"{_place(cluster, node, name)}: {role.title()} needs {name} as {expected}"] = (
+                None
+            )
     if fatal:
         raise UsageError(
             "nothing was changed, because the roles do not accept these variables:"
@@ -63,6 +76,19 @@ def _problems(role: str, values: Mapping[str, Mapping[str, Any]]) -> Iterator[tu
             # The errors are not shown, because they quote the value, which may come from a vault.
             if not is_tolerated(find_errors({name: specs[name]}, {name: variables[name]})):
                 yield node, name, _expected(specs[name])
+
+
+def _malformed(
+    role: str, values: Mapping[str, Mapping[str, Any]]
+) -> Iterator[tuple[str, str, str]]:
+    """Yield the same for each text that the role accepts, but its program does not."""
+    for name in sorted(_FORMATS.keys() & role_variables(role).keys()):
+        pattern, expected = _FORMATS[name]
+        for node, variables in values.items():
+            if name not in variables or _is_template(variables[name]):
+                continue
+            if not re.fullmatch(pattern, str(variables[name]), re.IGNORECASE):
+                yield node, name, expected
 
 
 def _is_template(value: Any) -> bool:

@@ -70,6 +70,20 @@ def test_a_variable_that_a_role_refuses_is_named_with_its_line_but_not_its_value
     assert "all.yml:1:1: the role swarm needs swarm_mtu" in warning
 
 
+@pytest.mark.parametrize(
+    ("variable", "wrong", "right"),
+    [("consul_log_level", "DEBGU", "debug"), ("docker_log_max_size", "50 megs", "1.5 GB")],
+)
+def test_a_text_that_the_program_would_refuse_gets_a_warning(project, variable, wrong, right):
+    hosts = project.write("hosts.ini", "a\nb")
+    project.write("group_vars/all.yml", f"{variable}: {wrong}")
+    (warning,) = role_arguments.check(project.propose(hosts), install=True)
+    assert "all.yml:1:1: " in warning
+    assert f"needs {variable} as" in warning
+    project.write("group_vars/all.yml", f"{variable}: {right}")
+    assert not role_arguments.check(project.propose(hosts), install=True)
+
+
 def test_one_note_says_how_other_groups_select_roles(project):
     text = "[workers]\na\n[managers]\nb\n"
     cluster = project.propose(project.write("hosts.ini", text))
