@@ -297,8 +297,12 @@ def _value_in_file(setting: Setting, text: str) -> str:
 
 
 def _unquoted(text: str) -> str:
-    is_quoted = len(text) > 1 and text[0] == text[-1] and text[0] in "'\"" and text[-2] != "\\"
-    return text[1:-1] if is_quoted else text
+    """Remove the quotes around a value. Unlike in a task's arguments, backslashes stay."""
+    for quote in "'\"":
+        is_enclosed = len(text) > 1 and text.startswith(quote) and text.endswith(quote)
+        if is_enclosed and not text.endswith(f"\\{quote}"):
+            return text[1:-1]
+    return text
 
 
 def _parse(setting: Setting, text: str, folder: Path, source: str) -> Any:
