@@ -64,6 +64,8 @@ case $command in
     [ -z "${PROVISION_ACCESS:-}" ] || provision cluster import "$PROVISION_ACCESS"
     status=0
     [ ! -e provision.yaml ] || provision plan --exit-on-change || status=$?
+    [ "$status" -ne 3 ] || [ -z "${PROVISION_ACCESS:-}" ] ||
+      echo "note: apply the changes in the workspace that has exported this cluster" >&2
     played=0
     [ $# -eq 0 ] || provision play --check --diff --exit-on-change --junit reports/play.xml \
       --html reports/play.html --code-quality reports/code-quality.json "$@" || played=$?

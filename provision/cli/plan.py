@@ -136,6 +136,8 @@ def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]
         shown = {name: value for name, value in options.items() if name != "extra_vars"}
         command = up_command({**shown, "no_install": options["no_install"] or None})
         remarks = ", with the same -e" if options["extra_vars"] else ""
+        if plan.nodes("adopt") and not options["no_install"]:
+            remarks += f"; it installs {plan.software} where missing"
         if any(effect.loses_data for effect in plan.effects):
             remarks += "; it asks before it deletes data that is in use"
         commands.append((command, f"apply these changes{remarks}"))
