@@ -121,6 +121,8 @@ def inventory(
 
     loaded_inventory = configured_inventory(list(sources) or default_sources(settings(ctx)))
     loaded_inventory.load_adjacent(playbook_dir or Path.cwd())
+    if not ansible_settings().get("inject_fact_vars", True):  # Ansible then always defines it.
+        loaded_inventory.groups["all"].vars.setdefault("ansible_local", {})
     if name is not None:
         _print_json(loaded_inventory.variables(_host(loaded_inventory, name)))
     elif mode == "graph":

@@ -52,7 +52,7 @@ class CollectedVariables:
         self._as_ansible = as_ansible
         self._plain_names: set[str] = set()
         self.facts: dict[str, Any] = {}
-        self.injected: dict[str, Any] = {"ansible_facts": self.facts}
+        self.injected = self._without_facts()
         self.unprefixed: dict[str, Any] = {}
         self.included: dict[str, Any] = {}
         self.assigned: dict[str, Any] = {}
@@ -65,6 +65,12 @@ class CollectedVariables:
             self.has_gathered = facts.pop(_GATHERED_KEY, False) is True
             self.add_facts(facts)
             self._cache = cache
+
+    def _without_facts(self) -> dict[str, Any]:
+        """Return the variables that are defined even before facts are gathered."""
+        if self._inject:
+            return {"ansible_facts": self.facts}
+        return {"ansible_facts": self.facts, "ansible_local": {}}
 
     def add_facts(self, facts: Mapping[str, Any]) -> list[str]:
         """Add facts as modules return them, with or without the prefix ``ansible_``.
@@ -103,7 +109,7 @@ class CollectedVariables:
         self.injected.clear()
         self.unprefixed.clear()
         self._plain_names.clear()
-        self.injected["ansible_facts"] = self.facts
+        self.injected.update(self._without_facts())
         self.has_gathered = False
         if self._cache is not None:
             self._cache.remove(self._host)

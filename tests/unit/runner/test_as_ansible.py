@@ -68,6 +68,18 @@ def test_inject_facts_as_vars_applies_only_with_the_switch(play, tmp_path):
         assert "does not use" not in result.stdout
 
 
+def test_without_injection_the_local_facts_are_always_defined(play, tmp_path):
+    empty = "assert: {that: 'ansible_local == {}'}"
+    result = play([empty, "meta: clear_facts", empty], "1", **NO_INJECTION)
+    assert result.returncode == 0, result.stdout
+    assert play([empty], "1").returncode == 2
+    env = {**os.environ, **NO_INJECTION, "PROVISION_AS_ANSIBLE": "1"}
+    shown = forked.run(
+        ["inventory", "-i", "hosts", "--host", "one"], cwd=tmp_path, env=env, timeout=100
+    )
+    assert '"ansible_local": {}' in shown.stdout
+
+
 def test_one_warning_says_that_ansible_is_missing(play):
     result = play(["stat: {path: .}", "find: {paths: .}"], "1", PATH="/nonexistent")
     assert result.stdout.count("ansible.builtin is not installed") == 1
