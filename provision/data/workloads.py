@@ -156,10 +156,15 @@ class Workloads:
             old_hosts = [host for host in _constrained_hosts(spec) if host in new_hosts]
             if not old_hosts:
                 continue
-            if is_job(spec):  # An update would run it again.
+            old_host = old_hosts[0]
+            if is_job(spec):
+                note = (
+                    f"note: the job {service} still names {old_host}, because an update would run "
+                    f"it again; write {new_hosts[old_host]} in its file"
+                )
+                operation.progress(clean(note))
                 continue
             update(swarm.engine, "services", service, rename_hosts)
-            old_host = old_hosts[0]
             note = (
                 f"note: the constraints of service {service} now name {new_hosts[old_host]} for "
                 f"{old_host}; change them in its file too"

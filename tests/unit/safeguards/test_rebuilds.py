@@ -145,6 +145,17 @@ def test_replicas_return_to_their_data_with_what_they_need_to_start(lab):
     assert first in [task.machine for task in lab.running("shop_proxy")]
 
 
+def test_a_rebuild_names_a_job_that_keeps_its_old_host(lab):
+    placement = {"constraints": ["node.hostname==lab-node-1"]}
+    lab.deploy(
+        migrate={"image": "job:1", "deploy": {"mode": "replicated-job", "placement": placement}}
+    )
+    backup = lab.run("cluster backup").partition("saved backup ")[2][:8]
+    output = " ".join(lab.run(f"--cluster copy {REBUILD} --backup {backup}").split())
+    assert "the job shop_migrate still names lab-node-1" in output
+    assert lab.starts.count("shop_migrate") == 1
+
+
 def test_a_rebuild_fails_for_a_service_that_ran_and_cannot_start(shop):
     only_here = {"placement": {"constraints": [f"node.id=={shop[3].node_id}"]}}
     tied = {"image": "x:1", "deploy": only_here}
