@@ -155,7 +155,15 @@ class Mounts:
         if not outer_paths:
             return ""
         nearest = max(outer_paths, key=len)
-        return node_paths[nearest] + source.removeprefix(nearest)
+        # Up to 0.6.0, a final slash led to another folder, which may hold data by now.
+        earlier_path = node_paths[nearest] + source.removeprefix(nearest)
+        if earlier_path in self._data or self._is_mounted_now(earlier_path):
+            return earlier_path
+        return _join(node_paths[nearest], nearest, source)
+
+    def _is_mounted_now(self, node_path: str) -> bool:
+        running = self._snapshot.running.values()
+        return any(mount["Source"] == node_path for spec in running for mount in binds(spec))
 
     def _existing_node_path(self, bind: _Bind) -> str:
         """Return where the stack already has a path of the project, from any checkout, or ""."""
@@ -351,6 +359,11 @@ class Mounts:
         if has_inner_mounts or path.relative == ".":  # It is the project's code, and no data.
             return "add :ro"
         return f"add :ro, or {_how_to_seed(bind)}"
+
+
+def _join(node_path: str, outer: str, source: str) -> str:
+    """Return where the nodes have a source, if they have its outer path at ``node_path``."""
+    return node_path + source.rstrip("/").removeprefix(outer.rstrip("/"))
 
 
 def _known_data(snapshot: Snapshot) -> set[str]:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.stacks.planning import mounts
 from tests.simulator.lab import DB
 
 FOLDER = "/srv/provision-stacks/shop/data"
@@ -324,3 +325,32 @@ def test_a_rollback_finds_the_files_that_its_release_had_in_a_volume_of_the_imag
     assert ("precious" in files(lab)) == bool(volumes)
     lab.run("deploy rollback shop")
     assert "precious" in files(lab)
+
+
+def sources(lab):
+    return {task.service: task.mounts[0]["Source"] for task in lab.running()}
+
+
+def spelled_with_slash():
+    def service(name, source):
+        return {"image": f"{name}:1", "volumes": [f"{source}:/{name}"]}
+
+    written = {"a": "./data", "b": f"{Path.cwd()}/data/", "c": "./data/logs"}
+    return {name: service(name, source) for name, source in written.items()}
+
+
+def test_a_final_slash_names_the_same_folder(lab):
+    lab.deploy(**spelled_with_slash())
+    assert sources(lab) == {"shop_a": FOLDER, "shop_b": FOLDER, "shop_c": f"{FOLDER}/logs"}
+
+
+def test_a_folder_that_a_final_slash_has_misplaced_stays_in_use(lab, monkeypatch):
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(
+            mounts, "_join", lambda top, outer, path: top + path.removeprefix(outer)
+        )
+        lab.deploy(**spelled_with_slash())
+    before = sources(lab)
+    assert before["shop_a"] == f"{FOLDER}{Path.cwd()}/data"
+    lab.deploy(**spelled_with_slash())
+    assert sources(lab) == before
