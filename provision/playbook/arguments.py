@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import codecs
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any
 
 from provision.agent.spec import ArgumentError, Spec
@@ -15,6 +16,7 @@ from provision.playbook.catalog import IMPORTS, INCLUDES, Catalog
 from provision.playbook.expressions import is_template
 from provision.playbook.foreign import ForeignSpec
 from provision.playbook.values import located_copy
+from provision.templating.values import has_markers
 
 RAW_PARAMS = "_raw_params"
 """The key for text that is not ``key=value``, if the module has no free-form parameter."""
@@ -139,6 +141,31 @@ def refuse_internal_names(spec: Spec, args: Any, at: Location) -> None:
                 at=location_of(name) or at,
                 hint="rename or remove the parameter",
             )
+
+
+class _UnquotedLocation(Location):
+    """A place whose lines an error must not show."""
+
+    def excerpt(self, context: int = 1) -> str:
+        return ""
+
+
+def has_written_secret(spec: Spec, args: Any) -> bool:
+    """Return whether a task's own text holds the value of a secret parameter."""
+    if not isinstance(args, dict):
+        return False
+    return any(not has_markers(secret) for secret in spec.secrets(args))
+
+
+@contextmanager
+def without_secret_lines(spec: Spec, args: Any) -> Iterator[None]:
+    """Keep an error in a task's arguments from quoting lines that hold a secret."""
+    try:
+        yield
+    except PlaybookError as error:
+        if error.at and has_written_secret(spec, args):
+            error.at = _UnquotedLocation(error.at.file, error.at.line, error.at.column)
+        raise
 
 
 def validate_arguments(

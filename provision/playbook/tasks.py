@@ -10,7 +10,12 @@ from provision.errors import Location, PlaybookError, did_you_mean
 from provision.located import LocatedDict, location_of
 from provision.playbook import values
 from provision.playbook.actions import Action, check_can_run, check_is_installed, find_action
-from provision.playbook.arguments import merge_arguments, refuse_internal_names, validate_arguments
+from provision.playbook.arguments import (
+    merge_arguments,
+    refuse_internal_names,
+    validate_arguments,
+    without_secret_lines,
+)
 from provision.playbook.catalog import IMPORTS, INCLUDES
 from provision.playbook.context import LoadState, TaskListContext
 from provision.playbook.expressions import (
@@ -204,7 +209,7 @@ def _read_task(
         apply, args = read_apply(args, own_settings, context.settings, state, action.at)
     refuse_internal_names(action.spec, action.args, action.at)
     defaults = module_defaults_for(action_name, settings, state.catalog)
-    with state.errors.defer():
+    with state.errors.defer(), without_secret_lines(action.spec, args):
         check_templates(action_name, args, action.at)
         validate_arguments(action.spec, args, defaults, state.catalog, action.at)
     task = Task(

@@ -18,6 +18,7 @@ from provision.errors import (
     Unreachable,
 )
 from provision.playbook import reference
+from provision.playbook.arguments import has_written_secret
 from provision.playbook.catalog import INCLUDES
 from provision.playbook.foreign import ForeignSpec
 from provision.runner import outcome as results
@@ -381,6 +382,8 @@ class TaskExecutor:
         if not result.get("failed"):
             return False
         task = self.task
+        if has_written_secret(self.spec, task.args):  # The arguments may have been refused.
+            return True
         written = repr([task.args, task.loop and task.loop.items, task.settings.vars[-1:]])
         secrets = [text for secret in self._censor.secrets for text in spellings(secret)]
         return str(self._run.secrets.hide(hide_values(written, secrets))) != written

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -16,6 +17,7 @@ from provision.report.console import make_console
 from provision.report.json_reports import as_object
 from provision.runner.censor import HIDDEN, hide_values
 from provision.runner.events import Event, HostFinished, ItemFinished, RunFinished, Subscriber
+from tests import forked
 from tests.unit.report.support import Terminal
 from tests.unit.runner.harness import Project, Recorded
 from tests.unit.runner.local_sessions import LocalSessions
@@ -207,3 +209,22 @@ def test_a_source_line_with_a_secret_is_marked(
         sessions=LocalSessions(lambda target, request: {"failed": True, "msg": "no"}),
     )
     assert run.of(HostFinished)[0].secret_source is is_secret
+
+
+@pytest.mark.parametrize("options", [(), ("--strict",)])
+@pytest.mark.parametrize(
+    "mistake", ["timeout: x", "bogus: 1", "dest: '{{ no }}'", "dest: '{{ 1 + }}'"]
+)
+def test_an_error_in_the_arguments_does_not_quote_a_secret(tmp_path, mistake, options):
+    def output(password):
+        task = f"uri: {{url: 'file:///no', url_password: {password}, {mistake}}}"
+        (tmp_path / "site.yml").write_text(
+            f"- hosts: all\n  gather_facts: no\n  tasks:\n  - {task}"
+        )
+        arguments = ["play", "site.yml", "-i", "a,", "-c", "local", "-e", "word=w", *options]
+        result = forked.run(arguments, cwd=tmp_path, env=os.environ, timeout=100, merge_output=True)
+        assert result.returncode in (2, 4)
+        return result.stdout
+
+    assert "hunter2" not in output("hunter2")
+    assert "url_password" in output("'{{ word }}'")
