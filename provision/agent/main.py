@@ -396,14 +396,11 @@ def _run_module(
 
 
 def _with_locale(module: str, variables: Dict[str, str]) -> Dict[str, str]:
-    """Let a task choose the locale of the user's own programs, which LC_ALL would overrule.
+    """Let the user's own programs choose their locale, which LC_ALL would overrule.
 
     The other modules keep it, because they read the messages of the programs that they run.
     """
-    chooses_locale = any(name == "LANG" or name.startswith("LC_") for name in variables)
-    if chooses_locale and module in _RUN_USERS_PROGRAMS:
-        return {"LC_ALL": "", **variables}
-    return variables
+    return {"LC_ALL": "", **variables} if module in _RUN_USERS_PROGRAMS else variables
 
 
 @contextlib.contextmanager
@@ -474,6 +471,8 @@ def prepare_process() -> None:
             os.chdir(pwd.getpwuid(os.geteuid()).pw_dir)
     except (KeyError, OSError):
         os.chdir("/")
+    for name in [name for name in os.environ if name.startswith("LC_")]:
+        del os.environ[name]
     os.environ.update(LC_ALL="C.UTF-8", LANG="C.UTF-8")
     path = [part for part in os.environ.get("PATH", "/usr/bin:/bin").split(":") if part]
     missing = [part for part in (*SBIN, "/usr/local/bin") if part not in path]

@@ -92,9 +92,11 @@ def test_only_a_change_of_its_surroundings_replaces_the_agent(home):
 def test_a_task_chooses_the_locale_of_its_command(home):
     show = 'echo "${LC_ALL-unset} $(locale | grep LC_COLLATE | tr -d \'"\')" >> ~/locales'
     environments = [{"OTHER": "1"}, {"LANG": "POSIX"}, {"LC_COLLATE": "POSIX"}, {"LC_ALL": "POSIX"}]
-    play(home, [{"shell": show, "environment": environment} for environment in environments])
+    tasks = [{"shell": show, "environment": environment} for environment in environments]
+    play(home, [{"shell": f"LANG=POSIX; {show}"}, *tasks])
     assert (home / "locales").read_text().splitlines() == [
-        "C.UTF-8 LC_COLLATE=C.UTF-8",
+        "unset LC_COLLATE=POSIX",
+        "unset LC_COLLATE=C.UTF-8",
         "unset LC_COLLATE=POSIX",
         "unset LC_COLLATE=POSIX",
         "POSIX LC_COLLATE=POSIX",
