@@ -90,7 +90,8 @@ def _options(metadata: Any, name: str, file: Path) -> Any:
         raise PlaybookError(
             f"argument_specs has no entry '{name}' with options",
             at=at,
-            hint=did_you_mean(name, [str(other) for other in specs if other != name]),
+            hint=did_you_mean(name, [str(other) for other in specs if other != name])
+            or f"write `argument_specs: {{{name}: {{options: ...}}}}`",
         )
     check_options(spec["options"], location_of(spec["options"]) or at)
     return spec["options"]

@@ -77,6 +77,9 @@ def _undefined(
     if error.owner is missing:
         if name is None:
             return UndefinedVariable(str(error), at=at)
+        if name == "_task":
+            hint = "it holds a task's results in changed_when, failed_when, until and register"
+            return UndefinedVariable(f"'{name}' is undefined", at=at, hint=hint)
         similar = nearest(str(name), (key for key in scope if key != name))
         return UndefinedVariable(
             f"'{name}' is undefined",

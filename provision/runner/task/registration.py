@@ -96,7 +96,9 @@ class Registration(Mapping[str, Any]):
                 values[name] = unsafe(scope[name])
             except ProvisionError as error:
                 errors.append(f"register: {name}: {error.message}")
-                values[name] = LocatedStr("{{ undef('its register expression has failed') }}")
+                values[name] = LocatedStr(
+                    f"{{{{ undef('the expression of register for {name} has failed') }}}}"
+                )
         if errors:
             reasons = [result["msg"]] if result.get("failed") and result.get("msg") else []
             result.update(failed=True, msg="; ".join([*map(str, reasons), *errors]))
