@@ -54,6 +54,11 @@ class InstalledAnsible(NamedTuple):
             return str(beside_programs)
         return shutil.which(name) or sys.executable  # ``pip --user`` installs no interpreter
 
+    @property
+    def has_other_python(self) -> bool:
+        """Return whether it is installed for another release of Python than provision's."""
+        return self.site.parent.name != "python{}.{}".format(*sys.version_info)
+
     def program(self, name: str) -> Path:
         """Return the path of one of its programs, such as ``ansible-inventory``."""
         return self.core.parents[3] / "bin" / name

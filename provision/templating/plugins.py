@@ -175,12 +175,14 @@ def how_to_get(name: str) -> str | None:
     words = name.split(".")
     if len(words) < 3 or name.startswith(("ansible.builtin.", "ansible.legacy.")):
         return None
-    is_too_old = installed_ansible() and not _ansible_loaders()
-    return how_to_upgrade() if is_too_old else how_to_install(".".join(words[:2]))
+    is_unusable = installed_ansible() and not _ansible_loaders()
+    return how_to_upgrade() if is_unusable else how_to_install(".".join(words[:2]))
 
 
 def how_to_upgrade() -> str:
-    """Return a hint for plugins that need a newer ansible-core than the installed one."""
+    """Return a hint for plugins that need another ansible-core than the installed one."""
+    if _has_current_ansible():
+        return f"install an ansible-core for provision's Python: {install_command('ansible')}"
     return f"install a current ansible-core: {install_command('ansible')}"
 
 
@@ -192,13 +194,26 @@ def _has_current_ansible() -> bool:
 
 @functools.cache
 def _ansible_loaders() -> Any:
-    """Import and return ansible-core's plugin loaders, or return None if it is not installed."""
+    """Import and return ansible-core's plugin loaders, or None if they cannot be used."""
     ansible = installed_ansible()
     if ansible is None or not _has_current_ansible():
         return None
     _add_import_path(ansible.site)
-    loaders: Any = import_module("ansible.plugins.loader")
-    loaders.init_plugin_loader()
+    try:
+        loaders: Any = import_module("ansible.plugins.loader")
+        loaders.init_plugin_loader()
+    except (SyntaxError, ImportError):
+        if not ansible.has_other_python:
+            raise
+        logging.getLogger(__name__).warning(
+            "[WARNING]: ansible-core %s cannot load plugins, because it is installed for %s and "
+            "provision runs on python%d.%d; install provision with that Python, or run: %s",
+            ansible.version,
+            ansible.site.parent.name,
+            *sys.version_info[:2],
+            install_command("ansible"),
+        )
+        return None
     return loaders
 
 
@@ -215,7 +230,11 @@ def _functions(kind: str, file: Path) -> dict[str, Function]:
         plugins = _defined(kind, file)
     except Exception as error:  # noqa: BLE001 - the user's code may raise anything
         hint = ""
-        if isinstance(error, ModuleNotFoundError) and str(error.name).startswith("ansible"):
+        lacks_ansible = isinstance(error, ModuleNotFoundError) and str(error.name).startswith(
+            "ansible"
+        )
+        fails_in_import = isinstance(error, SyntaxError) and error.filename != str(file)
+        if lacks_ansible or (fails_in_import and installed_ansible()):
             hint = f"; {how_to_upgrade()}"
         logging.getLogger(__name__).warning("[WARNING]: %s is not used: %s%s", file, error, hint)
         return {}

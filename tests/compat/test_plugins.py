@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
 from pathlib import Path
 
+import pytest
+
 from provision.inventory.vault import Vault
+from tests.compat import ansible_venv
 
 TASKS = """
     - debug: {var: warnings}
@@ -177,3 +183,25 @@ def test_an_action_plugin_can_register_variables(play, tmp_path):
     (tmp_path / "action_plugins" / "paint.py").write_text(REGISTERING_ACTION)
     result = play(tmp_path, "[paint: {}, assert: {that: color == 'blue'}]", "-i", "one,")
     assert result.returncode == 0, result.stdout + result.stderr
+
+
+@pytest.mark.long
+def test_an_ansible_for_a_newer_python_is_named_and_the_run_goes_on(tmp_path: Path) -> None:
+    (tmp_path / "action_plugins").mkdir()
+    (tmp_path / "action_plugins" / "own.py").write_text("from ansible.plugins.action import *")
+    (tmp_path / "site.yml").write_text(
+        "- hosts: all\n  gather_facts: false\n  tasks:\n"
+        "  - assert: {that: \"{'a': 1} | community.general.json_query('a') == 1\"}\n"
+        "  - {own: {}, ignore_errors: true}"
+    )
+    path = f"{ansible_venv.program('python', newest=True).parent}:/usr/bin:/bin"
+    result = subprocess.run(
+        [sys.executable, "-m", "provision", "play", "site.yml", "-i", "a,", "-c", "local"],
+        cwd=tmp_path,
+        env=os.environ | {"PATH": path, "ANSIBLE_CALLBACKS_ENABLED": "junit"},
+        capture_output=True,
+        text=True,
+    )
+    output = result.stdout + result.stderr
+    assert result.returncode == 0, output
+    assert output.count("cannot load plugins") == (sys.version_info < (3, 12)), output

@@ -24,7 +24,7 @@ from provision.runner.context import TaskContext
 from provision.runner.files.contents import Content
 from provision.runner.outcome import Result, add_lines
 from provision.runner.variables.collected import VariableUpdate
-from provision.templating.plugins import PLUGINS, Variables, without_marks
+from provision.templating.plugins import PLUGINS, Variables, how_to_upgrade, without_marks
 
 _ACTIONS_BY_LAYER = {"CACHEABLE_FACT": "setup", "INCLUDE_VARS": "include_vars"}
 """The actions whose variables have the precedence of a layer. For the others, it is set_fact."""
@@ -38,6 +38,9 @@ def run(context: TaskContext) -> Result:
         raise TaskFailed(f"This action ({name}) does not support async.", at=context.task.at)
     context.makes_several_calls()
     loader = PLUGINS.loader("action")
+    if loader is None:
+        message = f"the installed ansible-core cannot load the action plugin {name}"
+        raise TaskFailed(message, at=context.task.at, hint=how_to_upgrade())
     data_loader = import_module("ansible.parsing.dataloader").DataLoader()
     data_loader.set_basedir(str(context.play.directory))
     # Plugins modify their variables. The ChainMap stores these changes in its first mapping.
