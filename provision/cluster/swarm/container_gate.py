@@ -63,13 +63,19 @@ def wait_for_overlays(
 
     Swarm gives tasks to a node before that, and they run, but get no requests.
     """
+    if gossip.name in earlier or not _cut_off(operation, node):
+        return None
     services = SwarmReader(operation.view.engine(manager, "list services")).services()
     is_needed = any(
         service.task_template.get("Networks")
         or any(port.get("PublishMode") != "host" for port in service.ports)
         for service in services
     )
-    if not is_needed or gossip.name in earlier or not _cut_off(operation, node):
+    if not is_needed:
+        operation.progress(
+            f"note: {node.name} has not yet rejoined the overlay networks, which no service uses; "
+            "`provision status` may report that for a minute"
+        )
         return None
     operation.progress(f"note: {node.name}: waiting until it has rejoined the overlay networks")
     for _ in attempts(_GOSSIP_TIMEOUT, 1):

@@ -123,7 +123,7 @@ def test_services_answer_throughout_each_rolling_command(cluster, nodes):
         assert output.count(": drained") == nodes
         assert (": runc; run `provision" in output) == (line == "node upgrade")
         assert [len(cluster.places(name)) for name in CONDITIONS] == [2, 2]
-    cluster("status")
+    cluster.wait_until_healthy()  # The manager may not have rejoined the overlay networks yet.
     worker = max(cluster.places("api"))
     output = cluster.keeps_answering(f"node replace {worker} --yes")
     assert len(cluster.places("api")) == 2
