@@ -7,7 +7,8 @@
   failed_when: false
   check_mode: false
 
-# An agent that was just restarted answers 403 until it has read its log or asked a server.
+# An agent that was just restarted answers 403 until it has read its log or asked a server. A client remembers a
+# restarted server's refusal for 30 seconds.
 - name: Read the cluster's members
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/members
@@ -15,7 +16,7 @@
     timeout: 10
   register: consul_members_response
   until: consul_members_response.status | default(0) != 403
-  retries: 20
+  retries: "{{ 20 if consul_is_server else 40 }}"
   delay: 1
   failed_when: false
   check_mode: false
