@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from provision.access.view import ClusterView, Finding
-from provision.cluster.swarm import autolock
+from provision.cluster.swarm import autolock, container_gate
 from provision.errors import EXIT_ABORTED
 from provision.verify.checks.base import Check
 from tests.unit.safeguards.test_restarts import availabilities, interrupt
@@ -181,6 +181,16 @@ def test_no_other_command_activates_a_node_without_working_containers(lab, line)
     lab.run("node upgrade", 1)
     assert "lab-node-2 cannot start a container" in lab.run(line, 1)
     assert availabilities(lab) == ["active", "drain", "active"]
+
+
+def test_overlay_networks_that_no_service_uses_get_a_note_instead_of_a_wait(lab, monkeypatch):
+    def cut_off(operation, node):
+        is_restarted = node.name == "lab-node-1" and not lab[1].read("updates")
+        return Finding(node.name, "is cut off") if is_restarted else None
+
+    monkeypatch.setattr(container_gate, "_cut_off", cut_off)
+    outdate(lab, "curl")
+    assert "lab-node-1 has not yet rejoined" in lab.run("node upgrade")
 
 
 def test_a_fault_from_before_the_upgrade_is_only_a_warning(lab):
