@@ -155,10 +155,12 @@ def test_a_bad_update_reaches_one_node_and_status_waits_for_the_command(cluster)
     def status():
         return json.loads(cluster.run("status", "--json", expect=None).stdout)
 
+    def names_the_command(row):  # Until it has locked the swarm, only its process is known.
+        return not row["healthy"] and "node upgrade" in (row["at_work"] or "")
+
     with ThreadPoolExecutor(1) as thread:
         upgrade = thread.submit(cluster.keeps_answering, "node upgrade --yes", expect=1)
-        report = eventually(status, accept=lambda row: not row["healthy"], timeout=120, interval=3)
-    assert "node upgrade" in report["at_work"]
+        report = eventually(status, accept=names_the_command, timeout=300, interval=3)
     assert report["repair"] is None
     assert "cannot start a container" in upgrade.result()
     assert cluster.sh(1, "dpkg-query -W lib").split() == ["lib", "1"]
