@@ -28,9 +28,20 @@ def seconds(text: str) -> float:
 
 def was_stopped(view: ClusterView, task: Task) -> bool | None:
     """Return whether a task has exited with 0 only because it was told to; None if unknown."""
+    return _was_told_to_stop(view, task) if task["Status"]["State"] == "complete" else None
+
+
+def was_moved(view: ClusterView, task: Task) -> bool:
+    """Return whether a task has failed only because it was stopped, as maintenance does."""
+    if "unhealthy" in (task["Status"].get("Err") or ""):  # Swarm stops such a task itself.
+        return False
+    return bool(_was_told_to_stop(view, task))
+
+
+def _was_told_to_stop(view: ClusterView, task: Task) -> bool | None:
     container = container_of(task)
     with suppress(NoAnswer):
-        if container and task["Status"]["State"] == "complete" and (node := node_of(view, task)):
+        if container and (node := node_of(view, task)):
             root = info_of(view, node)["DockerRootDir"]
             arguments = root, container, seconds(task["Status"]["Timestamp"])
             answer = view.call(node, health.was_stopped, *arguments, action="read a task")

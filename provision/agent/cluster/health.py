@@ -193,7 +193,7 @@ def engine_start() -> float:
 
 
 def was_stopped(root: str, container: str, reported: float) -> Optional[bool]:
-    """Return whether a task that exited with 0 was stopped, instead of finishing its work.
+    """Return whether a task that has exited was stopped, instead of ending by itself.
 
     The end of a task that stopped together with its Engine is reported after the next start.
     """

@@ -38,3 +38,17 @@ def test_a_loop_is_found_while_its_task_runs(now):
 )
 def test_other_histories_are_no_loop(tasks, now):
     assert not task_history.crashes(tasks, now)
+
+
+@pytest.mark.parametrize(
+    ("error", "is_stopped", "expected"),
+    [
+        ("task: non-zero exit (1)", True, True),
+        ("task: non-zero exit (1)", False, False),
+        ("task: non-zero exit (1)", None, False),
+        ("task: non-zero exit (137): dockerexec: unhealthy container", True, False),
+    ],
+)
+def test_a_stop_is_no_crash_unless_the_task_was_unhealthy(monkeypatch, error, is_stopped, expected):
+    monkeypatch.setattr(task_history, "_was_told_to_stop", lambda view, task: is_stopped)
+    assert task_history.was_moved(None, {"Status": {"Err": error}}) is expected
