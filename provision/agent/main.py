@@ -164,6 +164,7 @@ class Agent:
             if self._is_closing:  # Another thread waits for the programs to end.
                 self.close()
             if "id" not in message:
+                self._outbox.send(b"")  # Replies may be waiting for one that will not follow.
                 _reap_children()
                 self.close()
             try:

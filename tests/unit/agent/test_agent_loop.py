@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from provision.agent import protocol
 from tests.unit.agent.conftest import RunningAgent
 from tests.waiting import eventually
 
@@ -175,3 +176,10 @@ def test_only_a_stricter_umask_is_kept(start_agent: Any, login: int, expected: i
     finally:
         os.umask(previous)
     assert agent.call("surroundings")["result"]["umask"] == expected
+
+
+def test_replies_that_wait_for_the_next_one_are_sent_before_the_end(agent: RunningAgent) -> None:
+    requests = [{"id": number, "module": "ping", "args": {}} for number in (1, 2, 3)]
+    agent.stdin.write(b"".join(map(protocol.encode, [*requests, {"last": True}])))
+    agent.stdin.flush()
+    assert [agent.receive()[0]["id"] for _ in requests] == [1, 2, 3]
