@@ -57,12 +57,12 @@ MODULES = {
 
 
 class RunningAgent:
-    """The process of an agent and both ends of its stream."""
+    """The process of an agent and both ends of its stream. ``prepare`` is code that runs first."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, prepare: str = "pass") -> None:
         start = (
             f"import sys; sys.path.insert(0, {str(root)!r}); from provision.agent import main;"
-            " main.main()"
+            f" {prepare}; main.main()"
         )
         self.process = subprocess.Popen(
             [sys.executable, "-S", "-E", "-c", start],

@@ -178,8 +178,10 @@ def test_only_a_stricter_umask_is_kept(start_agent: Any, login: int, expected: i
     assert agent.call("surroundings")["result"]["umask"] == expected
 
 
-def test_replies_that_wait_for_the_next_one_are_sent_before_the_end(agent: RunningAgent) -> None:
+def test_replies_that_wait_for_the_next_one_are_sent_before_the_end(code: Path) -> None:
+    agent = RunningAgent(code, "from provision.agent import main; main.FLUSH_DELAY = 60")
     requests = [{"id": number, "module": "ping", "args": {}} for number in (1, 2, 3)]
-    agent.stdin.write(b"".join(map(protocol.encode, [*requests, {"last": True}])))
-    agent.stdin.flush()
-    assert [agent.receive()[0]["id"] for _ in requests] == [1, 2, 3]
+    with agent.process:
+        agent.stdin.write(b"".join(map(protocol.encode, [*requests, {"last": True}])))
+        agent.stdin.flush()
+        assert [agent.receive()[0]["id"] for _ in requests] == [1, 2, 3]
