@@ -31,7 +31,7 @@ def was_stopped(view: ClusterView, task: Task) -> bool | None:
     return _was_told_to_stop(view, task) if task["Status"]["State"] == "complete" else None
 
 
-def was_moved(view: ClusterView, task: Task) -> bool:
+def failed_when_stopped(view: ClusterView, task: Task) -> bool:
     """Return whether a task has failed only because it was stopped, as maintenance does."""
     if "unhealthy" in (task["Status"].get("Err") or ""):  # Swarm stops such a task itself.
         return False

@@ -164,7 +164,7 @@ class Agent:
             if self._is_closing:  # Another thread waits for the programs to end.
                 self.close()
             if "id" not in message:
-                self._outbox.send(b"")  # Replies may be waiting for one that will not follow.
+                self._outbox.send(b"")  # Flush the buffered replies.
                 _reap_children()
                 self.close()
             try:
@@ -472,7 +472,9 @@ def prepare_process() -> None:
             os.chdir(pwd.getpwuid(os.geteuid()).pw_dir)
     except (KeyError, OSError):
         os.chdir("/")
-    for name in [name for name in os.environ if name.startswith("LC_")]:
+    # The login's own LC_* would apply to the programs that run without LC_ALL.
+    locale_names = [name for name in os.environ if name.startswith("LC_")]
+    for name in locale_names:
         del os.environ[name]
     os.environ.update(LC_ALL="C.UTF-8", LANG="C.UTF-8")
     path = [part for part in os.environ.get("PATH", "/usr/bin:/bin").split(":") if part]

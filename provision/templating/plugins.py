@@ -230,9 +230,8 @@ def _functions(kind: str, file: Path) -> dict[str, Function]:
         plugins = _defined(kind, file)
     except Exception as error:  # noqa: BLE001 - the user's code may raise anything
         hint = ""
-        lacks_ansible = isinstance(error, ModuleNotFoundError) and str(error.name).startswith(
-            "ansible"
-        )
+        missing_module = str(error.name) if isinstance(error, ModuleNotFoundError) else ""
+        lacks_ansible = missing_module.startswith("ansible")
         fails_in_import = isinstance(error, SyntaxError) and error.filename != str(file)
         if lacks_ansible or (fails_in_import and installed_ansible()):
             hint = f"; {how_to_upgrade()}"

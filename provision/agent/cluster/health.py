@@ -18,7 +18,7 @@ _UNITS = {"docker": ["docker.socket", "docker.service"], "consul": ["consul.serv
 _FATAL = re.compile(
     r"level=(fatal|panic)|^(panic|fatal error|containerd):|^(failed to|unable to|invalid) "
     r"|Error starting|startup error|^==> (?!Starting|Log data|Consul agent|Joining)"
-    # systemd has not got as far as the program.
+    # systemd failed before it could run the program.
     r"|\.service: Failed to (load environment files|locate executable|execute)"
 )
 _PID = "/var/run/docker.pid"

@@ -180,7 +180,7 @@ def restarts(view: ClusterView) -> Iterator[Finding]:
             created = task_history.seconds(failed[0]["CreatedAt"])
             if node and view.call(node, engine_start, action="examine itself") > created:
                 continue  # It ended with its node.
-            if any(task_history.was_moved(view, task) for task in failed):
+            if any(task_history.failed_when_stopped(view, task) for task in failed):
                 continue
             period = now - task_history.seconds(failed[-1]["CreatedAt"])
             choices = _logs(name), repairs.by_hand("deploy a version that works")

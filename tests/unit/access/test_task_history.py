@@ -51,4 +51,4 @@ def test_other_histories_are_no_loop(tasks, now):
 )
 def test_a_stop_is_no_crash_unless_the_task_was_unhealthy(monkeypatch, error, is_stopped, expected):
     monkeypatch.setattr(task_history, "_was_told_to_stop", lambda view, task: is_stopped)
-    assert task_history.was_moved(None, {"Status": {"Err": error}}) is expected
+    assert task_history.failed_when_stopped(None, {"Status": {"Err": error}}) is expected

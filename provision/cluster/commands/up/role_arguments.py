@@ -23,7 +23,10 @@ _FORMATS = {
     ),
     "docker_log_max_size": (r"[\d.]+ ?[kmgtp]?i?b?", "a size such as 50m"),
 }
-"""What the programs accept as text, and its description. Other settings can override these two."""
+"""Maps a variable to the pattern that its program accepts, and a description of that pattern.
+
+A mismatch only gets a warning, because other settings can override these variables.
+"""
 
 
 def check(cluster: Cluster, *, install: bool) -> list[str]:
@@ -54,9 +57,8 @@ def check(cluster: Cluster, *, install: bool) -> list[str]:
             else:
                 later[line] = None
         for node, name, expected in _malformed(role, values):
-            later[f"{_place(cluster, node, name)}: {role.title()} needs {name} as {expected}"] = (
-                None
-            )
+            line = f"{_place(cluster, node, name)}: {role.title()} needs {name} as {expected}"
+            later[line] = None
     if fatal:
         raise UsageError(
             "nothing was changed, because the roles do not accept these variables:"
@@ -81,7 +83,7 @@ def _problems(role: str, values: Mapping[str, Mapping[str, Any]]) -> Iterator[tu
 def _malformed(
     role: str, values: Mapping[str, Mapping[str, Any]]
 ) -> Iterator[tuple[str, str, str]]:
-    """Yield the same for each text that the role accepts, but its program does not."""
+    """Yield the node, the name and the expected format of each value that its program refuses."""
     for name in sorted(_FORMATS.keys() & role_variables(role).keys()):
         pattern, expected = _FORMATS[name]
         for node, variables in values.items():
