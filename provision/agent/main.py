@@ -91,6 +91,10 @@ class Outbox:
 
 SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 _RUN_USERS_PROGRAMS = ("command", "shell", "foreign")
+_LOCALE_CATEGORIES = (
+    "ADDRESS COLLATE CTYPE IDENTIFICATION MEASUREMENT MESSAGES MONETARY NAME NUMERIC PAPER "
+    "TELEPHONE TIME"
+)
 MAX_BROKEN_CHAINS = 256
 """How many broken chains are remembered. Delegated tasks of several hosts can interleave."""
 END_OTHERS_TIMEOUT = 30.0
@@ -472,10 +476,10 @@ def prepare_process() -> None:
             os.chdir(pwd.getpwuid(os.geteuid()).pw_dir)
     except (KeyError, OSError):
         os.chdir("/")
-    # The login's own LC_* would apply to the programs that run without LC_ALL.
-    locale_names = [name for name in os.environ if name.startswith("LC_")]
-    for name in locale_names:
-        del os.environ[name]
+    # The login's own locale would apply to the programs that run without LC_ALL. Other names that
+    # begin with LC_ stay: sshd accepts them by default, so people pass their own values in them.
+    for category in _LOCALE_CATEGORIES.split():
+        os.environ.pop("LC_" + category, None)
     os.environ.update(LC_ALL="C.UTF-8", LANG="C.UTF-8")
     path = [part for part in os.environ.get("PATH", "/usr/bin:/bin").split(":") if part]
     missing = [part for part in (*SBIN, "/usr/local/bin") if part not in path]
