@@ -39,8 +39,9 @@ SOURCE_FOLDERS = (
     "scripts", "templates", "tests",
 )  # fmt: skip
 NOT_IN_SOURCE = (
-    # Settings of other programs
+    # Settings and results of other programs
     r"vm\.max_map_count|proxy_pass|(read|write)_timeout|connect_kwargs|(Dynamic|Remote)Forward"
+    r"|ansible_parsed"
     # Prefixes, and names that are composed at run time or by the build
     r"|\w+_|container_(capabilities|cgroupns_mode|command|env|privileged|systemd|tmpfs|volumes)"
     r"|provision/_data/.*|provision/debian-RELEASE"
