@@ -8,7 +8,6 @@
   order: "{{ ord }}"
   max_fail_percentage: "{{ pct }}"
   force_handlers: "{{ n == 2 }}"
-  any_errors_fatal: "{{ n == 1 }}"
   vars: {n: 2, what: it, pct: "{{ 10 * 4 }}"}
   vars_files: [vf.yml]
   vars_prompt:
@@ -16,6 +15,7 @@
   tasks:
     - shell: echo "{{ ansible_play_name }} {{ ansible_play_batch }} {{ ansible_facts | length }}" >> {{ work }}/{{ inventory_hostname }}
     - command: "true"
+      changed_when: inventory_hostname == 'web1'
       notify: h
     - command: "test {{ inventory_hostname }} != web2"
     - shell: echo after >> {{ work }}/{{ inventory_hostname }}
