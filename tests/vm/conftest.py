@@ -117,6 +117,11 @@ def run(arguments: Sequence[str], folder: Path) -> None:
     assert result.returncode == 0, f"provision {' '.join(arguments)}: exit {result.returncode}"
 
 
+def virsh(*arguments: str) -> str:
+    command = ["virsh", "-q", "-c", "qemu:///system", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+
+
 def environment(folder: Path) -> dict[str, str]:
     return {**os.environ, "NO_COLOR": "1", "PROVISION_DIR": str(folder / ".provision")}
 

@@ -9,16 +9,11 @@ import pytest
 
 from tests.integration.machines.virtualbox import debian_image
 
-from .conftest import Cluster
+from .conftest import Cluster, virsh
 
 pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 
 NODE = "vmcloud-node-1"
-
-
-def virsh(*arguments: str) -> str:
-    command = ["virsh", "-q", "-c", "qemu:///system", *arguments]
-    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 
 def root_size(cluster: Cluster) -> str:
