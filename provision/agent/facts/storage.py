@@ -22,6 +22,7 @@ def block_devices() -> Dict[str, Any]:
         "ids": _links("by-id"),
         "uuids": _links("by-uuid"),
         "labels": _links("by-label"),
+        "paths": _links("by-path"),
         "masters": _masters(),
     }
     return {

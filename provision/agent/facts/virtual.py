@@ -34,6 +34,7 @@ _FIRMWARE = (
     ("product_name", ("RHEV Hypervisor",), (), "RHEV"),
     ("product_name", (), ("VMware",), "VMware"),
     ("product_name", (), ("OpenStack",), "openstack"),
+    ("product_name", ("BHYVE",), (), "bhyve"),
     ("bios_vendor", ("Xen",), (), "xen"),
     ("bios_vendor", ("innotek GmbH",), (), "virtualbox"),
     ("bios_vendor", ("Amazon EC2", "DigitalOcean", "Hetzner", "Linode"), (), "kvm"),

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from provision.agent import facts
-from provision.agent.facts import distribution, local, network, storage, subsets, system
+from provision.agent.facts import distribution, local, network, storage, subsets, system, virtual
 from provision.agent.modules import setup
 from provision.agent.task import ModuleFailed, ModuleTask
 
@@ -172,6 +172,27 @@ def test_gather_subset_selects_collectors(words: list[str], expected: set[str]) 
 )
 def test_sizes_are_formatted_with_units(size: int, expected: str) -> None:
     assert storage.format_size(size) == expected
+
+
+def test_a_disk_and_its_partition_have_their_links_by_path(tmp_path, monkeypatch):
+    (tmp_path / "block" / "vda" / "vda1").mkdir(parents=True)
+    by_path = tmp_path / "disk" / "by-path"
+    by_path.mkdir(parents=True)
+    (by_path / "pci-1").symlink_to("../../vda")
+    (by_path / "pci-1-part1").symlink_to("../../vda1")
+    monkeypatch.setattr(storage, "SYS_BLOCK", str(tmp_path / "block"))
+    monkeypatch.setattr(storage, "DEV_DISK", str(tmp_path / "disk"))
+    found = storage.block_devices()
+    assert found["device_links"]["paths"] == {"vda": ["pci-1"], "vda1": ["pci-1-part1"]}
+    disk = found["devices"]["vda"]
+    assert disk["links"]["paths"] == ["pci-1"]
+    assert disk["partitions"]["vda1"]["links"]["paths"] == ["pci-1-part1"]
+
+
+def test_a_guest_of_bhyve_is_recognized(tmp_path, monkeypatch):
+    (tmp_path / "product_name").write_text("BHYVE\n")
+    monkeypatch.setattr(virtual, "DMI", f"{tmp_path}/")
+    assert "bhyve" in virtual.collect()["virtualization_tech_guest"]
 
 
 def test_an_unknown_subset_is_refused() -> None:

@@ -1,4 +1,5 @@
 # The names of the facts in each subset of `setup`, and the values that are the same on all nodes.
+# `device_links.paths` is left out, because ansible-core 2.19 lacks it.
 # node: any
 - hosts: web1
   vars:
@@ -41,7 +42,7 @@
     - copy:
         dest: "{{ work }}/shapes.json"
         content: "{{ {'device': ansible_devices.values() | first | list | sort,
-          'links': ansible_device_links | list | sort,
+          'links': ansible_device_links | reject('eq', 'paths') | sort,
           'lo': ansible_lo | combine({'mtu': 0}),
           'default': ansible_default_ipv4 | list | sort,
           'mount': ansible_mounts | map('list') | map('sort') | unique,
