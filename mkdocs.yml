@@ -23,6 +23,8 @@ nav:
       - Share a cluster: sharing.md
       - Drills: drills.md
       - Stacks: stacks.md
+      - Images and registries: registries.md
+      - Routing and HTTPS: https.md
       - Data: data.md
       - Backups: backups.md
       - Recipes: recipes.md
@@ -43,6 +45,10 @@ nav:
           - Python API: reference/python.md
           - Single machines: reference/machine-commands.md
           - Error messages: reference/errors.md
+      - Apps:
+          - Rules of deployments: reference/deployments.md
+          - Rules for data: reference/data-rules.md
+          - Rules for backups: reference/backup-rules.md
       - Clusters:
           - Cluster life cycle: reference/lifecycle.md
           - Drivers and images: reference/drivers.md

@@ -21,10 +21,10 @@ SECTIONS = {
         "for its host name, progress rate and source repository.",
         "PROVISION_PULL": "`never` keeps `provision test` from pulling the "
         "[images of platforms](../molecule.md#platforms), and `deploy example` from choosing "
-        "[Traefik's own image](../stacks.md#traefiks-image) if the nodes lack it. "
+        "[Traefik's own image](deployments.md#traefiks-image) if the nodes lack it. "
         "The default is `missing`.",
         "TRAEFIK_ROUTES": "One of the "
-        "[variables of the Traefik example](../stacks.md#route-requests-with-traefik).",
+        "[variables of the Traefik example](deployments.md#traefiks-variables).",
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",
         "PROVISION_DEBIAN_ARCHIVE": "URL of Debian's archive, for "
@@ -84,7 +84,8 @@ SECTIONS = {
     },
     "Stacks": {
         "WEB_PAGE WEB_IMAGE WEB_ACCOUNTS": "Page, image and accounts of the "
-        "[example](../stacks.md) `web`. Your own Compose files can refer to any variable.",
+        "[example](../stacks.md#try-the-web-example) `web`. Your own Compose files can refer to "
+        "any variable.",
     },
     "Ansible": {
         "ANSIBLE_CONFIG": "Path of `ansible.cfg`, or of its folder.",

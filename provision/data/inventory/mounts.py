@@ -1,6 +1,6 @@
 """Account for every mount and volume: it is saved, disposable, or left out for a reason.
 
-docs/backups.md lists the results under "What is saved". In each ``_decide`` function, the first
+docs/reference/backup-rules.md lists the results. In each ``_decide`` function, the first
 rule that applies wins.
 """
 

@@ -1,4 +1,4 @@
-"""Decide which backups expire. docs/backups.md describes the rules under "Every night".
+"""Decide which backups expire. docs/reference/backup-rules.md has the rules under "Retention".
 
 1. ``expired_backups`` returns the backups that no ``--keep`` option keeps.
 2. Such a backup stays if it is the last one with data that still exists, or may exist.

@@ -1,4 +1,4 @@
-"""Decide which services get a home. The section "Homes" of docs/data.md has the rules for users."""
+"""Decide which services get a home. docs/reference/data-rules.md has the rules for users."""
 
 from __future__ import annotations
 

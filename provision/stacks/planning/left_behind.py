@@ -1,6 +1,7 @@
 """Name the files that the tasks of a stack may no longer see after a plan has run.
 
-The final look fails for each such file that ``Plan.left_behind`` lacks, as docs/data.md explains.
+The final look fails for each such file that ``Plan.left_behind`` lacks, as
+docs/reference/data-rules.md explains.
 """
 
 from __future__ import annotations

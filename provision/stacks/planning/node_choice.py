@@ -1,4 +1,4 @@
-"""Choose the node for a new home, as the table in the section "Homes" of docs/data.md says."""
+"""Choose the node of a new home, as "The choice of a home" in docs/reference/data-rules.md says."""
 
 from __future__ import annotations
 

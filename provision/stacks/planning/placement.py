@@ -1,4 +1,4 @@
-"""Decide where services with data run. docs/data.md has the rules for users.
+"""Decide where services with data run. docs/reference/data-rules.md has the rules for users.
 
 ``home_rules`` says which services get a home, ``home_records`` keeps or replaces their records, and
 ``node_choice`` picks the node for a new home. This module turns the homes into constraints.

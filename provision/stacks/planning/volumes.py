@@ -1,6 +1,6 @@
 """Keep anonymous volumes like named ones. Swarm gives each task a new one, and deletes the old.
 
-The section "Anonymous volumes" of docs/data.md has the rules for users.
+The section "Anonymous volumes" of docs/reference/data-rules.md has the rules for users.
 """
 
 from __future__ import annotations
