@@ -114,10 +114,10 @@ def import_(
 ) -> None:
     """Import an exported cluster.
 
-    You can use an imported cluster, but only its owner can change its nodes and machines, unless
-    you import it with --take-over. `provision down` only removes it from this machine.
+    You can use an imported cluster, but only its managing workspace can change its nodes and
+    machines. `provision down` only removes it from this machine.
 
-    After --take-over, the nodes refuse the previous home workspace.
+    With --take-over, this workspace manages the cluster, and the nodes refuse the previous one.
 
     Import a newer FILE to update the cluster. Use - as FILE to read from standard input.
     """
@@ -146,7 +146,7 @@ def import_(
     if take_over and (unaware := ", ".join(announce(cluster))):
         click.echo(
             f"warning: {unaware} did not answer; the next command that changes the cluster "
-            "records the new home there",
+            "records the new managing workspace there",
             err=True,
         )
     if take_over and (names := ", ".join(imported.people)):

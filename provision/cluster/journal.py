@@ -70,7 +70,7 @@ CONSUL_CA = Entry(
 )
 LABELS = Entry("returning-labels.json", "the return of nodes to the swarm", "bootstrap swarm")
 MOVE = Entry("moving.json", "a move or restore of data", "bootstrap swarm")
-PINS = Entry("pinned", "the return of pinned services to their data", "start", is_text=True)
+PINS = Entry("pinned", "the return of services to their data", "start", is_text=True)
 
 REPORTED = (RECLAIM, RESTORE, FIRST_BOOTSTRAP, CONSUL_JOIN, CONSUL_CA, LABELS, MOVE, PINS)
 """The entries that are unfinished work whenever they exist."""

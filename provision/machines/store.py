@@ -343,9 +343,9 @@ class ClusterStore:
             home = str(json.loads(self.imported.read_text(encoding="utf-8"))["home"])
             raise UsageError(
                 f"cluster '{self.name}' was imported, and its nodes can only be changed in its "
-                f"home workspace, {home}",
-                hint="run `provision cluster import --take-over FILE` to make this workspace its "
-                "home, if the other one is lost",
+                f"managing workspace, {home}",
+                hint="run `provision cluster import --take-over FILE` to manage it from this "
+                "workspace, if the other one is lost",
             )
         raise UsageError(
             f"cluster '{self.name}' was imported",

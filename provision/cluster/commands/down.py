@@ -156,7 +156,7 @@ class ForgetCluster(Step[None]):
             for machine in cluster.endpoints:
                 remove_context(ClusterMachine(cluster, machine))
         if store.imported.exists():
-            line = "the machines still exist, because they belong to the cluster's home workspace"
+            line = "the machines still exist, because another workspace manages the cluster"
             self.progress("", line)
         store.remove()
 

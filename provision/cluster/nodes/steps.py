@@ -147,22 +147,22 @@ class Pin(NodeStep):
     reach = Reach.MACHINES
 
     def describe(self) -> str:
-        return f"pin {', '.join(self.homes)} to the nodes that have the data"
+        return f"constrain {', '.join(self.homes)} to the nodes that have the data"
 
     def run(self, operation: Operation, /) -> None:
         pins.pin(operation, operation.cluster.node(self.manager), self.homes)
         for service, hosts in self.homes.items():
             operation.progress(
                 clean(
-                    f"note: service {service} is pinned to its data on {', '.join(hosts)} until it "
-                    "runs again; this replaces the version that a rollback returns to"
+                    f"note: service {service} is constrained to its data on {', '.join(hosts)} "
+                    "until it runs again; this replaces the version that a rollback returns to"
                 )
             )
 
 
 class Unpin(NodeStep):
     def describe(self) -> str:
-        return "unpin the services that run with their data again"
+        return "remove the temporary constraints of services that run with their data again"
 
     def run(self, operation: Operation, /) -> None:
         pins.release_after_outage(operation, SETTLE_TIMEOUT)

@@ -171,9 +171,9 @@ def _unpinned_message(service: str, homes: Counter[str], running: Counter[str]) 
 def _still_pinned_warning(service: SwarmService) -> str:
     nodes = ", ".join(pin_of(service.spec)["homes"])
     return clean(
-        f"warning: service {service.name} does not run yet, and stays pinned to its data on "
+        f"warning: service {service.name} does not run yet, and stays constrained to its data on "
         f"{nodes}; run `provision docker service ps --no-trunc {service.name}` to see why, and "
-        "`provision bootstrap swarm` to unpin it once it runs"
+        "`provision bootstrap swarm` to remove the constraints once it runs"
     )
 
 

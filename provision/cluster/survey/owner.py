@@ -76,8 +76,8 @@ class ReplacedHome(UsageError):
     def by(cls, mark: Mark) -> ReplacedHome:
         """Return the error for the home that a mark names."""
         return cls(
-            f"cluster '{mark.cluster}' was taken over by {_line(mark.home)}, so this workspace is "
-            "no longer its home; nothing was changed",
+            f"cluster '{mark.cluster}' was taken over by {_line(mark.home)}, so this workspace "
+            "no longer manages it; nothing was changed",
             hint="manage it there; to take it back, run `provision cluster export FILE` there and "
             "`provision cluster import --take-over FILE` here, or `provision cluster reclaim` if "
             "that workspace is lost",

@@ -178,7 +178,7 @@ def test_a_service_stays_pinned_until_it_runs_with_its_data(lab):
     lab.create_service("plain", "files")
     with lab.at("destroy"):
         lab.run("node replace 3 --yes", 1)
-    assert "stays pinned" in lab.run("node remove 2 --yes")
+    assert "stays constrained" in lab.run("node remove 2 --yes")
     assert not lab.running()
     lab.run("bootstrap")
     assert lab.place("plain") == 3

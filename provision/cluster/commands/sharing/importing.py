@@ -139,7 +139,7 @@ class _Announce(Step[Operation]):
     disturbs = False
 
     def describe(self) -> str:
-        return "tell the nodes their new home"
+        return "tell the nodes that this workspace manages them"
 
     def run(self, operation: Operation, /) -> list[str]:
         return announce_home(operation.cluster)
@@ -275,7 +275,7 @@ def _refuse_overwrite(store: ClusterStore, bundle: Bundle, *, take_over: bool) -
         )
     if origin is None and not take_over:
         raise UsageError(
-            f"this workspace is already the home of cluster '{store.name}'",
+            f"this workspace already manages cluster '{store.name}'",
             hint="use --take-over to restore the exported state",
         )
 

@@ -55,7 +55,7 @@ def read(store: ClusterStore) -> Origin | None:
         return None
     except (ValueError, TypeError) as error:
         raise DataError(
-            f"the file with the cluster's home workspace is damaged: {error}",
+            f"the file that names the cluster's managing workspace is damaged: {error}",
             at=Location(str(store.imported)),
             hint=f"correct the file, or {rename_hint(store.state_file)}, then "
             "`provision cluster import FILE`",

@@ -119,7 +119,7 @@ def test_import_explains_wrong_passphrases_and_damaged_files(shared: SharedClust
     assert "is damaged" in stranger.run("cluster", "import", str(damaged), expect=4).stderr
     assert not stranger.state.exists()
     own_cluster = shared.home.run("cluster", "import", str(file), expect=2)
-    assert "is already the home of cluster" in own_cluster.stderr
+    assert "already manages cluster" in own_cluster.stderr
     passphrase_file = shared.root / "passphrase"
     passphrase_file.write_text("correct horse battery\n")
     ann.run(

@@ -159,7 +159,7 @@ def test_a_cluster_cannot_be_imported_into_its_home_workspace(
     cluster: Cluster, tmp_path: Path
 ) -> None:
     text = exported(cluster)
-    with pytest.raises(UsageError, match="is already the home of cluster 'lab'"):
+    with pytest.raises(UsageError, match="already manages cluster 'lab'"):
         import_cluster(tmp_path / "home", text, PASSPHRASE)
     with pytest.raises(UsageError, match="this is cluster 'lab', not 'web'"):
         import_cluster(tmp_path / "there", text, PASSPHRASE, expected="web")
