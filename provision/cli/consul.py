@@ -219,8 +219,8 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
 def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     """Replace the gossip key, certificates, or tokens.
 
-    Consul stays available: old and new secrets are both valid until every node uses the new ones.
-    Agents restart one at a time, the leader last.
+    Old and new secrets are both valid until every node uses the new ones. Agents restart one at a
+    time, the leader last. Consul accepts no writes while its leader restarts.
     """
     from provision.cluster.commands import consul
 

@@ -76,7 +76,9 @@ def command(
 ) -> int:
     """Cause a fault and measure the recovery.
 
-    A drill checks that no data is lost, and repairs what it breaks, even if it is interrupted.
+    A drill checks that the cluster recovers and that Consul loses no acknowledged write. It does
+    not check the data in volumes. It repairs what it breaks, even if it is interrupted.
+
     Without DRILL, this command lists the drills. `all` runs all drills but `restore`, and stops at
     the first failure. They run only on clusters with `variables: {drills: allowed}` in
     provision.yaml.

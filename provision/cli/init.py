@@ -74,7 +74,8 @@ _FILES = {
 def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...], join: bool) -> None:
     """Write a provision.yaml that declares a cluster.
 
-    `up`, `plan` and `bootstrap` read it from the current folder. Their options override it.
+    Commands in its folder use the cluster that it names. `up`, `plan`, `bootstrap`, `test` and
+    `cluster reclaim` also use its settings, which their options override.
 
     NAME is the cluster's name. If the cluster exists, the file gets its settings. Without NAME,
     `init` looks for a cluster with the name of the folder, then for the current cluster. If neither

@@ -52,9 +52,18 @@ variables:
   consul_raft_multiplier: 5
 ```
 
-After an edit, run `provision up` and then `provision bootstrap`. Only they and `plan` read the
-settings, from the current folder, and only if the file declares the selected cluster. When `up` or
-`bootstrap` succeeds, the cluster remembers the settings for all other commands.
+After an edit, run `provision up` and then `provision bootstrap`. When one of them succeeds, the
+cluster remembers the settings for all other commands.
+
+Commands look for the file only in the current folder, and use these parts of it:
+
+| commands | use |
+| --- | --- |
+| all that select a cluster | `name` |
+| `up`, `plan`, `bootstrap`, `cluster reclaim` | the settings, if it declares the selected cluster |
+| `up` and `plan` of a [rehearsal](../inventory.md) | the settings, if it names the same inventory |
+| `test` | [most settings](checks.md#settings-and-existing-machines), for its own cluster |
+| `play` and `run` on an imported cluster | the inventory in `servers` or `machines` |
 
 All keys are optional, and an unknown key is an error. No value is evaluated as a template. `init`
 prints the path of a JSON Schema, with which editors complete and check the file.
@@ -113,8 +122,9 @@ def page() -> Iterator[str]:
     for section in SECTIONS:
         yield from _section(section, keys[section]["properties"])
     yield from ("", "## variables", "")
-    yield "A mapping with any other variables of the roles, by their full names. These are not"
-    yield "checked. A key in one of the sections above wins over the same variable here."
+    yield "A mapping with any other variables of the roles, by their full names. Unknown names"
+    yield "are accepted. `up` and `plan` check the values for the roles docker, consul and swarm."
+    yield "A key in one of the sections above wins over the same variable here."
     yield "Host variables go into [`host_vars/NODE.yml`](#precedence) instead."
     yield "`drills: allowed` permits [drills](../drills.md).\n"
     with_key = {f"{section}_{key}" for section in SECTIONS for key in keys[section]["properties"]}

@@ -94,7 +94,7 @@ def _kill_swarm_leader(run: DrillRun) -> None:
 DRILLS = (
     Drill(
         "consul-leader",
-        "Kill the leader of Consul. Another server takes over, and no write is lost.",
+        "Kill the leader of Consul. Another server takes over, and no acknowledged write is lost.",
         _kill_consul_leader,
         needs_consul=True,
         choose=choice.consul_leader,
