@@ -231,8 +231,13 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
         click.echo(f"traefik: HTTPS on port 443; point your DNS records at {nodes}")
         steps([("provision docker service logs traefik_traefik", "show Traefik's errors")])
     else:
-        click.echo(f"{example}: {examples.EXAMPLES[example].summary}")
+        summary = examples.EXAMPLES[example].summary.format(port=_example_port(example))
+        click.echo(f"{example}: {summary}")
         _show_example_commands(cluster, example)
+
+
+def _example_port(name: str) -> str:
+    return "8080" if name == "web" else os.environ.get("TRAEFIK_PORT") or "80"
 
 
 def _show_example_commands(cluster: Cluster, name: str) -> None:
@@ -242,7 +247,7 @@ def _show_example_commands(cluster: Cluster, name: str) -> None:
     if node is None:
         return
     endpoint = cluster.endpoints[node]
-    port = 8080 if name == "web" else 80
+    port = _example_port(name)
     address = hostport.join(endpoint.address, port)
     commands = []
     if endpoint.published or endpoint.proxy:

@@ -63,7 +63,7 @@ class Example:
         image: the name of the image that provision can build for the example.
         settings: settings of the image.
         add_files: adds the image's files to a tree. Its second argument is a folder for downloads.
-        summary: a description in one line.
+        summary: a description in one line, with the placeholder ``{port}``.
         needs_catalog: whether services have to be registered in Consul.
     """
 
@@ -86,14 +86,14 @@ EXAMPLES: Mapping[str, Example] = {
         "provision-web:1",
         Settings(entrypoint=["/usr/local/bin/serve"], ports=["80"]),
         add_web_files,
-        "a web service on port 8080 of every node, with a secret and a health check",
+        "a web service on port {port} of every node, with a secret and a health check",
     ),
     "traefik": Example(
         "traefik.yml",
         BUILT_TRAEFIK,
         Settings(entrypoint=["/usr/local/bin/traefik"], ports=["80"]),
         add_traefik_files,
-        "Traefik on port 80 of every node, with routes from Consul's catalog",
+        "Traefik on port {port} of every node, with routes from Consul's catalog",
         needs_catalog=True,
     ),
 }

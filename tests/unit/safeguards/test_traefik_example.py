@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.stacks import example_images
+from provision.stacks import example_images, examples
 from provision.stacks.example_images import OFFICIAL_TRAEFIK
 
 DEPLOY = "deploy example traefik"
@@ -34,6 +34,17 @@ def test_nothing_is_built_for_an_image_of_the_user(lab, monkeypatch):
     monkeypatch.setenv("TRAEFIK_IMAGE", "proxy:1")
     assert "build" not in lab.run(DEPLOY)
     assert len(lab.running("traefik_traefik")) == len(lab.machines)
+
+
+def test_the_last_lines_name_the_chosen_port(lab, monkeypatch):
+    lab.push(OFFICIAL_TRAEFIK, "traefik")
+    lab.swarm.add("networks", {"Name": "host"})
+    monkeypatch.delenv("TRAEFIK_ROUTES")
+    monkeypatch.setattr(examples, "require", lambda cluster, example: None)
+    monkeypatch.setenv("TRAEFIK_PORT", "8000")
+    output = lab.run(DEPLOY)
+    assert "Traefik on port 8000 of every node" in output
+    assert ":8000/cgi-bin/who" in output
 
 
 def test_the_fallback_is_refused_for_mixed_cpus(lab, monkeypatch):
