@@ -10,7 +10,7 @@ from jinja2 import nodes
 from jinja2.exceptions import SecurityError, TemplateNotFound, TemplateSyntaxError
 from jinja2.utils import missing
 
-from provision.errors import Location, ProvisionError, TemplateError, did_you_mean, nearest
+from provision.errors import Location, ProvisionError, TemplateError, did_you_mean
 from provision.templating.plugins import how_to_get
 from provision.templating.undefined import UndefinedUse, UndefinedVariable
 from provision.templating.values import has_markers
@@ -80,14 +80,8 @@ def _undefined(
         if name == "_task":
             hint = "it holds a task's results in changed_when, failed_when, until and register"
             return UndefinedVariable(f"'{name}' is undefined", at=at, hint=hint)
-        similar = nearest(str(name), (key for key in scope if key != name))
-        return UndefinedVariable(
-            f"'{name}' is undefined",
-            at=at,
-            hint=f"did you mean '{similar}'?"
-            if similar
-            else f"define it, or give it a default: {{{{ {name} | default(...) }}}}",
-        )
+        failure = UndefinedVariable(f"'{name}' is undefined", at=at)
+        return failure.hinted_by(lambda: _hint_for_variable(name, scope))
     # Playbooks look for these words in the results of failed tasks.
     kind = type_name(error.owner)
     message = (
@@ -95,15 +89,23 @@ def _undefined(
         if isinstance(name, int)
         else f"object of type '{kind}' has no attribute {name!r}"
     )
-    owner = _owner(source, name, environment) or "the value"
+    failure = UndefinedVariable(message, at=at)
+    return failure.hinted_by(lambda: _hint_for_item(error, source, environment))
+
+
+def _hint_for_variable(name: Any, scope: Scope) -> str:
+    suggestion = did_you_mean(str(name), (key for key in scope if key != name))
+    return suggestion or f"define it, or give it a default: {{{{ {name} | default(...) }}}}"
+
+
+def _hint_for_item(error: UndefinedUse, source: str, environment: Environment) -> str:
+    owner = _owner(source, error.name, environment) or "the value"
     if isinstance(error.owner, Mapping):
         keys = [str(key) for key in error.owner]
-        hint = did_you_mean(str(name), keys) or _keys(owner, keys)
-    elif isinstance(error.owner, list | tuple) and isinstance(name, int):
-        hint = f"the length of {owner} is {len(error.owner)}"
-    else:
-        hint = f"{owner} is not a mapping"
-    return UndefinedVariable(message, at=at, hint=hint)
+        return did_you_mean(str(error.name), keys) or _keys(owner, keys)
+    if isinstance(error.owner, list | tuple) and isinstance(error.name, int):
+        return f"the length of {owner} is {len(error.owner)}"
+    return f"{owner} is not a mapping"
 
 
 def type_name(value: Any) -> str:

@@ -7,7 +7,8 @@ and an unused branch costs nothing. Most filters return a placeholder unchanged.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, NoReturn, TypeVar
+from functools import cached_property
+from typing import Any, NoReturn, Self, TypeVar
 
 import jinja2
 from jinja2.runtime import StrictUndefined
@@ -18,6 +19,17 @@ from provision.errors import Location, TemplateError
 
 class UndefinedVariable(TemplateError):
     """A variable, attribute or item that does not exist was used."""
+
+    def hinted_by(self, find_hint: Callable[[], str | None]) -> Self:
+        """Compute the hint only if it is read. That is slow, and ``default`` drops most errors."""
+        self._find_hint = find_hint
+        del self.hint
+        return self
+
+    @cached_property
+    def hint(self) -> str | None:  # type: ignore[override]
+        hint = self._find_hint()
+        return self.at.hide(hint) if hint and self.at else hint
 
 
 class Undecryptable(TemplateError):

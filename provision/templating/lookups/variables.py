@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 from typing import Any
 
 from jinja2.utils import missing
@@ -28,9 +29,8 @@ def vars_(request: Request) -> list[Any]:
         value = request.scope.lookup(name)
         if value is missing:
             if default is _NO_DEFAULT:
-                raise UndefinedVariable(
-                    f"No variable named '{name}' was found", hint=did_you_mean(name, request.scope)
-                )
+                failure = UndefinedVariable(f"No variable named '{name}' was found")
+                raise failure.hinted_by(partial(did_you_mean, name, request.scope))
             value = default
         values.append(value)
     return values

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import difflib
 import json
 import os
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given
@@ -309,3 +311,15 @@ def test_parsed_data_from_a_node_is_not_a_template(name: str) -> None:
 @pytest.mark.filterwarnings("error::DeprecationWarning")
 def test_an_unknown_escape_does_not_depend_on_the_warning_filters() -> None:
     assert TextEnvironment().parse(r"{{ '\d\\d\t\.' }}").body[0].nodes[0].value == "\\d\\d\t\\."
+
+
+@pytest.mark.parametrize("mistake", ["{{ colour }}", "{{ theme.colour }}"])
+def test_similar_names_are_searched_only_for_a_hint_that_is_read(mistake, monkeypatch) -> None:
+    search = Mock(wraps=difflib.get_close_matches)
+    monkeypatch.setattr(difflib, "get_close_matches", search)
+    variables = {"color": "red", "theme": {"color": "red"}, "paint": mistake}
+    assert render("{{ paint | default('blue') }}", variables) == "blue"
+    with pytest.raises(UndefinedVariable) as error:
+        render("{{ paint }}", variables)
+    assert not search.called
+    assert error.value.hint == "did you mean 'color'?"
