@@ -23,6 +23,7 @@ WORKERS := 3
 NODE_WORKERS := 4
 AGAIN := all
 SCALE := 10
+DRIVER := docker
 VMS := 3
 VM_TESTS := tests/vm
 # Run a command with access to the Docker Engine, even if the user joined its group after the login.
@@ -34,7 +35,7 @@ PYTEST_ON_NODES = $(WITH_ENGINE) $(PYTHON) -m pytest -n $(NODE_WORKERS) --dist l
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo down test test-data test-root test-fast test-safeguards test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
+.PHONY: help demo down test test-data test-root test-fast test-safeguards test-long test-differential lint unit compat ansible-targets integration test-defaults test-newest-ansible test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
 	bench-roles bench-tables clean lock record-release node-image prerequisites test-prerequisites
 
 help: ## List all targets
@@ -109,6 +110,17 @@ node-image: test-prerequisites
 
 integration: node-image ## Run only those tests of `make test` that need nodes
 	$(PYTEST_ON_NODES) -m "not long" tests/integration
+
+test-defaults: ## Prove the default software, which needs the internet; DRIVER=libvirt or virtualbox uses VMs
+	@python3 tests/defaults/sites.py $(DRIVER)
+	@scripts/prerequisites && scripts/prerequisites --python-only
+	@[ $(DRIVER) != libvirt ] || scripts/vm-prerequisites
+	PROVISION_TEST_DRIVER=$(DRIVER) $(WITH_ENGINE) $(PYTHON) -m pytest tests/defaults -q -s; \
+		status=$$?; [ $(DRIVER) != libvirt ] || scripts/vm-prerequisites --stop; exit $$status
+
+test-newest-ansible: $(VENV)/.installed ## Install the newest ansible-core again, and run the tests that use it
+	rm -rf tests/compat/.venv-ansible-newest
+	$(PYTHON) -m pytest tests/compat -m long -n $(WORKERS) -q
 
 test-lowest: test-prerequisites ## Run unit and SSH tests with the oldest dependencies that pyproject.toml allows
 	$(WITH_ENGINE) scripts/lowest-versions -n $(WORKERS) -q -k "not can_be_requested_are_valid" $(FAST_TESTS) \

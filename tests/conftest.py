@@ -17,6 +17,7 @@ from xdist.scheduler import LoadFileScheduling
 from tests.examples import register_profiles
 
 pytest_plugins = ["tests.containment", "tests.progress"]
+collect_ignore = ["defaults"]  # They need the internet, so they run only if they are named.
 
 register_profiles()
 

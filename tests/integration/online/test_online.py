@@ -10,6 +10,7 @@ import re
 import docker
 import pytest
 
+from tests.defaults.proofs import CONSUL, Software
 from tests.integration.command_line import changes
 from tests.integration.online.conftest import Online
 
@@ -29,6 +30,12 @@ def test_up_installs_from_a_registry_and_the_vendors_releases(online: Online) ->
     packages = online.cluster.on(1, "dpkg-query -W -f '${Package} ' 'docker*' 'containerd*'")
     assert {"docker-ce", "docker-ce-cli", "containerd.io"} <= set(packages.split())
     assert "/usr/local/bin/consul" in online.cluster.on(1, "command -v consul")
+
+
+def test_the_proof_of_the_defaults_accepts_only_this_docker(online: Online) -> None:
+    software = Software.read(lambda command: online.cluster.on(1, command))
+    assert software.system == "debian 12"
+    assert software.stand_ins() == [f"Consul is 1.8.7, not {CONSUL}"]
 
 
 def test_up_without_changes_downloads_nothing(online: Online) -> None:

@@ -1,0 +1,49 @@
+name: test
+on:
+  push:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+permissions:
+  contents: read
+
+jobs:
+  test:
+    if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0  # Some tests run earlier releases.
+          persist-credentials: false
+      - run: .ci/in-debian bookworm 'make test'
+
+  defaults:
+    if: github.event_name != 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        driver: [docker, libvirt]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # Container nodes run on Ubuntu itself, with its AppArmor and its Docker, as in a user's job.
+      - if: matrix.driver == 'docker'
+        run: make test-defaults
+      - if: matrix.driver == 'libvirt'
+        run: .ci/in-debian bookworm 'make test-defaults DRIVER=libvirt'
+
+  newest-ansible:
+    if: github.event_name != 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # The newest ansible-core needs the Python of Debian 13.
+      - run: .ci/in-debian trixie 'make test-newest-ansible'

@@ -1,0 +1,135 @@
+"""Run the three commands without options for sources, and deploy behind the routing mesh.
+
+PROVISION_TEST_DRIVER  docker, libvirt or virtualbox
+PROVISION_TEST_UP      further options of `provision up`, such as mirrors or fewer nodes
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import subprocess
+import sys
+import uuid
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from provision.machines.vagrant.image import architecture
+from provision.machines.vagrant.provider import kvm_works
+from provision.resources import resource
+from provision.stacks.example_images import OFFICIAL_TRAEFIK
+from tests.defaults.proofs import MESH_PORT, PAGE, Software, mesh_stack
+from tests.defaults.sites import UBUNTU, UBUNTU_IMAGES
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.timeout(3600)
+
+DRIVER = os.environ.get("PROVISION_TEST_DRIVER", "docker")
+
+
+@dataclass(frozen=True)
+class Cluster:
+    folder: Path
+    name: str
+    system: str
+
+    def provision(self, *arguments, **options):
+        """Run a command. Unlike in the other suites, it gets no sources of software."""
+        return subprocess.run(
+            [sys.executable, "-m", "provision", "--cluster", self.name, *arguments],
+            cwd=self.folder,
+            stdin=subprocess.DEVNULL,
+            text=True,
+            check=True,
+            **options,
+        )
+
+    def on(self, node, command):
+        return self.provision("ssh", node, command, stdout=subprocess.PIPE).stdout
+
+    @property
+    def nodes(self):
+        return self.on("1", "docker node ls --format '{{.Hostname}}'").split()
+
+    def fetch(self, node, port):
+        address = "$(docker info -f '{{.Swarm.NodeAddr}}')"
+        return self.on(node, f"curl -sS -m 10 --noproxy '*' http://{address}:{port}/ 2>&1 || true")
+
+
+def machine_options(system):
+    if DRIVER == "docker":
+        options = ["--driver", "docker", "--driver-option", "image-source=registry"]
+    else:
+        assert DRIVER != "libvirt" or kvm_works(), "KVM does not work, so the VMs would be emulated"
+        options = ["--driver", "vagrant", "--driver-option", f"provider={DRIVER}"]
+    return [*options, "--image", ubuntu_image()] if system == "ubuntu" else options
+
+
+def ubuntu_image():
+    if DRIVER != "docker":
+        return f"{UBUNTU_IMAGES}ubuntu-{UBUNTU}-server-cloudimg-{architecture()}.img"
+    name = f"provision-test-ubuntu:{UBUNTU}"
+    build = ["docker", "build", "--build-arg", f"BASE=ubuntu:{UBUNTU}", "--tag", name]
+    subprocess.run([*build, resource("images", "node")], check=True)
+    return name
+
+
+@pytest.fixture(scope="module", params=["debian", "ubuntu"])
+def cluster(request, tmp_path_factory):
+    system = request.param
+    cluster = Cluster(tmp_path_factory.mktemp(system), f"{system}{uuid.uuid4().hex[:4]}", system)
+    (cluster.folder / ".provision").mkdir(mode=0o700)
+    options = [*machine_options(system), *shlex.split(os.environ.get("PROVISION_TEST_UP", ""))]
+    try:
+        cluster.provision("up", "--nodes", "3", "--cpus", "2", "--memory", "2048", *options)
+        cluster.provision("bootstrap", "swarm")
+        cluster.provision("verify")
+        yield cluster
+    finally:
+        cluster.provision("down", "--yes")
+
+
+@pytest.fixture(scope="module")
+def traefik(cluster):
+    """Deploy the examples, and return the image that provision has chosen for Traefik."""
+    project = {"name": cluster.name, "consul": {"services": True}}
+    (cluster.folder / "provision.yaml").write_text(json.dumps(project))
+    cluster.provision("bootstrap", "consul")
+    cluster.provision("deploy", "example", "web")
+    cluster.provision("deploy", "example", "traefik")
+    image = "{{.Spec.TaskTemplate.ContainerSpec.Image}}"
+    return cluster.on("1", f"docker service inspect -f '{image}' traefik_traefik").strip()
+
+
+def test_each_node_runs_dockers_packages_and_the_default_consul(cluster):
+    problems = []
+    for node in cluster.nodes:
+        software = Software.read(partial(cluster.on, node))
+        print(f"\n{node}: {software.system}, Docker {software.docker}, Consul {software.consul}")
+        assert software.system.startswith(cluster.system)
+        problems += [f"{node}: {problem}" for problem in software.stand_ins()]
+    assert not problems
+
+
+def test_the_example_runs_traefiks_own_image(traefik):
+    print(f"\nTraefik: {traefik}")
+    assert traefik.partition("@")[0] == OFFICIAL_TRAEFIK
+
+
+def test_traefik_finds_a_service_in_consul(cluster, traefik):
+    eventually(partial(cluster.fetch, "1", 80), accept="hello\n".__eq__, interval=2)
+
+
+def test_every_node_leads_to_one_traefik_behind_the_routing_mesh(cluster, traefik):
+    cluster.on("1", f"docker node update --label-add mesh=entrance {cluster.nodes[0]}")
+    (cluster.folder / "mesh.yaml").write_text(json.dumps(mesh_stack(traefik)))
+    cluster.provision("deploy", "stack", "mesh", "-c", "mesh.yaml")
+    (service,) = json.loads(cluster.on("1", "docker service inspect mesh_proxy"))
+    (port,) = service["Endpoint"]["Ports"]
+    assert port["PublishMode"] == "ingress", "the port fell back to the mode host"
+    for node in cluster.nodes:
+        eventually(partial(cluster.fetch, node, MESH_PORT), accept=f"{PAGE}\n".__eq__, interval=2)
