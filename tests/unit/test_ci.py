@@ -16,7 +16,7 @@ ROOT = Path(__file__).parents[2]
 
 def examples(first_line: str) -> list[str]:
     """Return the documentation's YAML examples that begin with this line."""
-    pages = (ROOT / "README.md", ROOT / "docs" / "ci.md", ROOT / "docs" / "recipes.md")
+    pages = [ROOT / "docs" / page for page in ("tutorial.md", "ci.md", "recipes.md")]
     blocks = [
         block
         for page in pages
@@ -30,6 +30,7 @@ def examples(first_line: str) -> list[str]:
     [
         ("github-actions", [(ROOT / "ci" / "action.yml").read_text()]),
         ("github-workflows", [*examples("on:"), *examples("# .github/")]),
+        ("github-workflows", [(ROOT / ".github" / "workflows" / "test.yml").read_text()]),
         ("gitlab-ci", [(ROOT / "ci" / "gitlab.yml").read_text(), *examples("include:")]),
     ],
 )
@@ -47,7 +48,7 @@ def test_ci_files_follow_their_schema(tmp_path: Path, schema: str, texts: list[s
 
 def test_examples_pin_this_version() -> None:
     root = Path(__file__).parents[2]
-    pages = [root / page for page in ("README.md", "docs/ci.md", "docs/recipes.md")]
+    pages = [root / page for page in ("docs/tutorial.md", "docs/ci.md", "docs/recipes.md")]
     pin = r"(?:provision(?:/ci)?@|ref: |PROVISION_VERSION: |git tag |git push origin )([^\s`]+)"
     for file in [*pages, *root.glob("templates/project/git*.yml")]:
         pins = re.findall(pin, file.read_text())
