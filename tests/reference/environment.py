@@ -23,7 +23,7 @@ SECTIONS = {
         "[images of platforms](../molecule.md#platforms), and `deploy example` from choosing "
         "[Traefik's own image](deployments.md#traefiks-image) if the nodes lack it. "
         "The default is `missing`.",
-        "TRAEFIK_ROUTES": "One of the "
+        "TRAEFIK_ROUTES TRAEFIK_PORT": "Two of the "
         "[variables of the Traefik example](deployments.md#traefiks-variables).",
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",
