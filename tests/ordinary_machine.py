@@ -42,9 +42,10 @@ PACKAGES = (
 USER = "user"
 KEEP = "keep"  # this file marks the folder of a VM that keeps running
 
+# A panic ends QEMU, so that ssh does not wait half an hour for the VM.
+KERNEL_ARGUMENTS = "root=/dev/vda rw console=ttyS0 net.ifnames=0 panic=-1"
 # An emulated machine is slow. Its kernel must tolerate late timers, and systemd has to wait longer
 # for services. QEMU translates a program again whenever it is loaded at another address.
-KERNEL_ARGUMENTS = "root=/dev/vda rw console=ttyS0 net.ifnames=0"
 EMULATED_ARGUMENTS = (
     "no_timer_check tsc=reliable no5lvl mitigations=off norandmaps "
     "systemd.default_timeout_start_sec=900"
@@ -54,6 +55,8 @@ EMULATED_ARGUMENTS = (
 SLOW_CLOCK = "tsc_early_khz=10000000"
 HEAD_START = timedelta(hours=3)  # apt and TLS refuse anything that is newer than the clock
 
+# The kernel patches its scheduler when the first CPU quota is set, and when the last one goes. QEMU
+# 7.2 can run half-patched code on the other CPU, which is a panic. So one quota is always set.
 SETUP = f"""
 set -eu
 useradd --create-home --shell /bin/bash --groups sudo {USER}
@@ -62,6 +65,8 @@ install -m 0600 -o {USER} -g {USER} /tmp/key.pub /home/{USER}/.ssh/authorized_ke
 rm /tmp/key.pub
 echo '%sudo ALL=(ALL:ALL) NOPASSWD: ALL' >/etc/sudoers.d/unattended
 printf '[Match]\\nName=eth0\\n[Network]\\nDHCP=ipv4\\n' >/etc/systemd/network/eth0.network
+mkdir /etc/systemd/system/systemd-resolved.service.d
+printf '[Service]\\nCPUQuota=100%%\\n' >/etc/systemd/system/systemd-resolved.service.d/quota.conf
 systemctl enable systemd-networkd systemd-resolved ssh apparmor
 echo ordinary >/etc/hostname
 printf '127.0.0.1 localhost\\n127.0.1.1 ordinary\\n' >/etc/hosts
@@ -360,6 +365,7 @@ def boot(folder: Path, memory: int) -> Iterator[Guest]:
     arguments = [KERNEL_ARGUMENTS, *([] if kvm else [EMULATED_ARGUMENTS, SLOW_CLOCK])]
     command = [
         "qemu-system-x86_64",
+        "-no-reboot",
         *("-accel", "kvm" if kvm else "tcg,thread=multi", "-smp", "2"),
         *("-cpu", "max" if kvm else "qemu64"),  # newer instructions are slower to emulate
         *("-m", str(memory), "-display", "none", "-serial", f"file:{folder / 'console.log'}"),
@@ -386,6 +392,10 @@ def boot(folder: Path, memory: int) -> Iterator[Guest]:
         try:
             yield guest
         except Exception:
+            if machine.poll() is not None:
+                console = (folder / "console.log").read_text(errors="replace")
+                click.echo(f"The VM has stopped. Its console ends with:\n{console[-6000:]}")
+                raise
             (folder / KEEP).touch()
             click.echo(f"The VM keeps running. Log in: {shlex.join(guest.command('')[:-1])}")
             click.echo(f"Remove it: kill {machine.pid}; rm -r {folder}")
