@@ -1,14 +1,11 @@
 #!/usr/bin/env python3
-"""Measure each phase from an empty machine to a verified cluster, compared with ansible-playbook.
+"""Measure the three commands against their floor, and `bootstrap` against ansible-playbook.
 
-    benchmarks/bootstrap.py [--no-ansible] [--nodes N] [--rounds N] [--release CODENAME]
+    benchmarks/bootstrap.py [--no-ansible] [--no-cold] [--nodes N] [--rounds N] [--release CODENAME]
 
-All runs start from the plain node image, which is created first and not measured. The first time,
-provision installs Docker and Consul and keeps the result as an image. Afterwards, it starts from
-that image. ansible-playbook installs both on each node. All runs use the same playbooks (install,
-consul, swarm). They run one after the other, each on its own machines.
-
-Elections take a random time, so the round with the median duration is reported.
+provision and the floor take turns, each on new nodes from the same baked image. ansible-playbook
+plays consul.yml and swarm.yml once per strategy, on nodes that `up` has created from that image.
+The cold `up` builds both the plain and the baked image, without a registry.
 
 Do not compare absolute times of different runs. Quote the ratios.
 """
@@ -16,169 +13,144 @@ Do not compare absolute times of different runs. Quote the ratios.
 from __future__ import annotations
 
 import argparse
+import json
 import os
-import resource as resource_usage
-import subprocess
+import sys
 import tempfile
 import time
-from collections.abc import Mapping
-from dataclasses import replace
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from common import peers
-from common.measure import Measurements
+import docker
+from common import floor, peers
+from common.measure import Contender, Measurements, Sample, measure_once
 from common.results import save
-from common.timings import Timings
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.bake import bake
-from provision.cluster.commands.bootstrap.command import bootstrap
-from provision.cluster.commands.down import down
-from provision.cluster.commands.verify import verify
-from provision.cluster.up import up
-from provision.machines.baked_image import remove
-from provision.machines.docker.engine import Engine
 from provision.resources import resource
 
-PLAYBOOKS = ("install", "consul", "swarm")
-AGAIN = "bootstrap again (nothing to change)"
-FIRST = "provision, first time"
-AFTERWARDS = "provision, afterwards"
+NAME = f"bench{os.getpid()}"
+SOURCES = {"docker_source": "distribution", "consul_source": "distribution"}
+# Ansible's modules need Docker's SDK on the nodes. provision's do not.
+SHARED_IMAGE = {**SOURCES, "docker_python_sdk": True}
+FLOOR, BOTH, COLD = "the floor", "up and bootstrap", "up without images"
 
 
-def ignore_progress(machine: str, line: str) -> None:
-    """Ignore a progress line."""
+@dataclass(frozen=True)
+class Workspace:
+    """A folder for one cluster."""
+
+    folder: Path
+    env: Mapping[str, str] = field(default_factory=dict)
+
+    def measure(self, command: str, *arguments: str) -> Sample:
+        env = {**self.env, "PROVISION_DIR": str(self.folder), "PROVISION_CLUSTER": NAME}
+        argv = [peers.PROVISION, command, *arguments]
+        return measure_once(Contender(command, argv, env, cwd=self.folder))
+
+    @property
+    def cluster(self) -> Cluster:
+        return Cluster.open(self.folder, NAME)
 
 
-def measure_provision(workspace: Path, nodes: int, release: str) -> dict[str, float]:
-    """Return the seconds per phase until the cluster is verified."""
-    timings = Timings()
-    shape = {"nodes": nodes, "image": release}
-    try:
-        timings.seconds = dict(up(workspace, "bench-a", shape, driver="docker").seconds)
-        with timings.phase("bootstrap"):
-            bootstrap(workspace, "bench-a")
-        with timings.phase("verify"):
-            verdict = verify(workspace, "bench-a")
-        assert verdict.exit_code == 0, "a check failed"
-        with timings.phase(AGAIN):
-            bootstrap(workspace, "bench-a")
-    finally:
-        down(workspace, "bench-a", progress=ignore_progress)
-    return timings.seconds
+@contextmanager
+def new_workspace(**env: str) -> Iterator[Workspace]:
+    with tempfile.TemporaryDirectory() as folder:
+        workspace = Workspace(Path(folder), env)
+        try:
+            yield workspace
+        finally:
+            workspace.measure("down", "--yes")
 
 
-def measure_ansible(workspace: Path, nodes: int, release: str) -> dict[str, float]:
-    """Return the seconds per playbook that ansible-playbook takes with pipelining."""
-    ansible = peers.peer("ansible-playbook")
-    timings = Timings()
-    environment = {
-        **os.environ,
-        "ANSIBLE_PIPELINING": "1",
-        "ANSIBLE_FORKS": str(max(5, nodes)),
-        "ANSIBLE_HOME": str(workspace / "ansible"),
-    }
-    try:
-        shape = {"nodes": nodes, "image": release}
-        up(workspace, "bench-b", shape, driver="docker", install=False)
-        inventory = Cluster.open(workspace, "bench-b").store.inventory
-        # community.docker's modules need the Docker SDK on the node. provision's modules do not.
-        extra_vars = ["-e", "docker_python_sdk=true"]
-        for name in PLAYBOOKS:
-            with timings.phase(name):
-                subprocess.run(
-                    [ansible, "-i", inventory, resource("playbooks", f"{name}.yml"), *extra_vars],
-                    env=environment,
-                    check=True,
-                    stdout=subprocess.DEVNULL,
-                )
-        with timings.phase(AGAIN):
-            for name in PLAYBOOKS[1:]:
-                subprocess.run(
-                    [ansible, "-i", inventory, resource("playbooks", f"{name}.yml"), *extra_vars],
-                    env=environment,
-                    check=True,
-                    stdout=subprocess.DEVNULL,
-                )
-    finally:
-        down(workspace, "bench-b", progress=ignore_progress)
-    return timings.seconds
+def record_cluster(up: Sequence[str]) -> tuple[floor.Recording, str]:
+    """Bake the image, and return a cluster for the floor, and the versions of its programs."""
+    with new_workspace() as workspace:
+        workspace.measure(*up)
+        workspace.measure("bootstrap", "swarm")
+        names = list(workspace.cluster.endpoints)
+        node = docker.from_env().containers.get(names[0])
+        engine = node.exec_run("docker version -f {{.Server.Version}}").output.decode().strip()
+        consul = node.exec_run("consul version").output.decode().split()[1].lstrip("v")
+        return floor.record(names), f"Docker {engine}, Consul {consul}"
 
 
-def show(title: str, seconds: Mapping[str, float]) -> None:
-    print(f"\n{title}")
-    for phase, duration in seconds.items():
-        print(f"  {phase:<44} {duration:8.1f} s")
+def measure_provision(up: Sequence[str]) -> dict[str, Sample]:
+    with new_workspace() as workspace:
+        created = workspace.measure(*up)
+        formed = workspace.measure("bootstrap", "swarm")
+        verified = workspace.measure("verify")
+    memory = max(created.memory, formed.memory)
+    both = Sample(created.wall + formed.wall, created.cpu + formed.cpu, memory)
+    return {BOTH: both, "up": created, "bootstrap": formed, "verify": verified}
 
 
-def total_figures(phases: Mapping[str, float], cpu: float) -> Measurements:
-    """Return the figures of all phases except the repeated bootstrap."""
-    wall = sum(seconds for phase, seconds in phases.items() if phase != AGAIN)
-    memory = resource_usage.getrusage(resource_usage.RUSAGE_SELF).ru_maxrss / 1024
-    return Measurements(wall=wall, cpu=cpu, memory=memory, rounds=1)
+def measure_floor(recording: floor.Recording) -> Sample:
+    with ExitStack() as cleanup:
+        wall, cpu = time.perf_counter(), time.process_time()
+        floor.form(recording, cleanup)
+        return Sample(time.perf_counter() - wall, time.process_time() - cpu, memory=0)
 
 
-def longest_phases(phases: Mapping[str, float]) -> str:
-    """Return the four longest phases with their durations."""
-    ranked_phases = sorted(
-        ((duration, name) for name, duration in phases.items() if name != AGAIN), reverse=True
-    )
-    return ", ".join(f"{phase} {seconds:.1f} s" for seconds, phase in ranked_phases[:4])
+def measure_ansible(up: Sequence[str], *, mitogen: bool) -> dict[str, Measurements]:
+    consul, swarm = resource("playbooks", "consul.yml"), resource("playbooks", "swarm.yml")
+    with new_workspace() as workspace:
+        workspace.measure(*up)
+        cluster = workspace.cluster
+        forks = len(cluster.endpoints)
+        ansible = peers.ansible(cluster.store.inventory, consul, forks, mitogen, str(swarm))
+        sample = measure_once(ansible)
+        workspace.measure("verify")
+    return {ansible.name: Measurements.of([sample])}
 
 
-def cpu_seconds() -> float:
-    """Return the CPU time of this process and of the children that it has waited for."""
-    return sum(os.times()[:4])
+def measure_cold(up: Sequence[str]) -> Sample:
+    """Measure an `up` that builds its images. Another registry gives them names of their own."""
+    client = docker.from_env()
+    with new_workspace(PROVISION_REGISTRY=f"127.0.0.1:9/{NAME}") as workspace:
+        sample = workspace.measure(*up)
+        baked = client.containers.get(next(iter(workspace.cluster.endpoints))).image
+    for image in (*baked.tags, baked.labels["provision.baked.base"]):
+        client.images.remove(image)
+    return sample
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--no-ansible", action="store_true", help="only provision")
-    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--no-ansible", action="store_true", help="leave out ansible-playbook")
+    parser.add_argument("--no-cold", action="store_true", help="leave out the cold `up`")
+    parser.add_argument("--nodes", default="3", choices="1357", help="all of them are managers")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--release", default="bookworm", help="Debian's codename")
     options = parser.parse_args()
+    size = ("--nodes", options.nodes, "--managers", options.nodes)
+    plain_up = ("up", "--driver", "docker", "--release", options.release, *size)
+    up = (*plain_up, "-e", json.dumps(SHARED_IMAGE))
 
-    figures: dict[str, Measurements] = {}
-    phases: dict[str, dict[str, float]] = {}
-    with tempfile.TemporaryDirectory() as folder:
-        began = time.perf_counter()
-        for name in (FIRST, AFTERWARDS):
-            rounds = []
-            for _ in range(options.rounds):
-                if name == FIRST:
-                    remove(Engine(), [bake(options.release, {}, progress=ignore_progress).image])
-                cpu_before = cpu_seconds()
-                seconds = measure_provision(Path(folder), options.nodes, options.release)
-                rounds.append((total_figures(seconds, cpu_seconds() - cpu_before), seconds))
-            rounds.sort(key=lambda result: result[0].wall)
-            median, phases[name] = rounds[len(rounds) // 2]
-            figures[name] = replace(median, rounds=len(rounds))
-            show(f"{name} ({rounds[0][0].wall:.1f} to {rounds[-1][0].wall:.1f} s)", phases[name])
-        if not options.no_ansible:
-            cpu_before = cpu_seconds()
-            ansible_seconds = measure_ansible(Path(folder), options.nodes, options.release)
-            figures["ansible-playbook (not verified)"] = total_figures(
-                ansible_seconds, cpu_seconds() - cpu_before
-            )
-            show(
-                "ansible-playbook, pipelining, without creating and verifying machines",
-                ansible_seconds,
-            )
-            provision = sum(
-                phases[FIRST][name] for name in ("Node image", "Docker and Consul", "bootstrap")
-            )
-            ansible = sum(ansible_seconds[name] for name in PLAYBOOKS)
-            print(f"\nsame playbooks, from bare machines: {ansible / provision:.1f}x faster")
-            print(f"nothing to change: {ansible_seconds[AGAIN] / phases[FIRST][AGAIN]:.1f}x faster")
-        print(f"\nwhole run: {time.perf_counter() - began:.0f} s")
-    save(
-        "bootstrap",
-        f"up, bootstrap and verify, {options.nodes} nodes",
-        figures,
-        {f"longest phases of {name}": longest_phases(phases[name]) for name in phases},
-        base=FIRST,
-    )
+    recording, software = record_cluster(up)
+    samples: dict[str, list[Sample]] = defaultdict(list)
+    for number in range(1, options.rounds + 1):
+        for name, sample in {FLOOR: measure_floor(recording), **measure_provision(up)}.items():
+            print(f"  {number}  {name:<28} {sample.wall:8.2f} s", file=sys.stderr)
+            samples[name].append(sample)
+    figures = {name: Measurements.of(rounds) for name, rounds in samples.items()}
+    details = {"software of the nodes": software}
+    for name in (FLOOR, BOTH):
+        walls = [sample.wall for sample in samples[name]]
+        details[f"{name}, {len(walls)} rounds"] = f"{min(walls):.1f} to {max(walls):.1f} s"
+    if not options.no_cold:
+        figures[COLD] = Measurements.of([measure_cold((*plain_up, "-e", json.dumps(SOURCES)))])
+    if not options.no_ansible:
+        ansible = measure_ansible(up, mitogen=True) | measure_ansible(up, mitogen=False)
+        for name, result in ansible.items():
+            ratio = result.wall / figures["bootstrap"].wall
+            details[f"{name}, against bootstrap"] = f"{ratio:.1f} times"
+        figures |= ansible
+    title = f"up, bootstrap and verify, {options.nodes} nodes"
+    save("bootstrap", title, figures, details, base=FLOOR)
 
 
 if __name__ == "__main__":

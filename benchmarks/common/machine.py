@@ -17,3 +17,10 @@ def describe() -> str:
     release = platform.freedesktop_os_release()
     system = f"{release.get('ID', 'linux').capitalize()} {release.get('VERSION_ID', '')}".strip()
     return f"{os.cpu_count()} cores, {round(kib / 1e6)} GB, {system}"
+
+
+def cpu_seconds() -> float:
+    """Return how long all CPUs have been busy since the boot, which includes container nodes."""
+    ticks = Path("/proc/stat").read_text().split()[1:8]
+    user, nice, system, _idle, _waiting, interrupts, soft_interrupts = map(int, ticks)
+    return (user + nice + system + interrupts + soft_interrupts) / os.sysconf("SC_CLK_TCK")

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import platform
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from importlib.metadata import distributions
 from pathlib import Path
 
 from common.measure import Contender
+from provision import __version__
 
 HERE = Path(__file__).resolve().parent.parent
 VENV = HERE / ".venv-peers"
 PACKAGES = (
-    "ansible>=12,<13",
+    "ansible>=12",  # the newest for this Python
     "debops>=3.3,<4",
     "netaddr",
     "mitogen>=0.3.27",
@@ -22,6 +25,13 @@ PACKAGES = (
     "molecule-plugins[docker]",
     "pytest-testinfra",
 )
+TOOLS = {
+    "ansible-core": ("ansible", "molecule"),
+    "mitogen": ("Mitogen",),
+    "pyinfra": ("pyinfra",),
+    "molecule": ("molecule",),
+}
+"""Maps a package to the words in the names of the contenders that use it."""
 PROVISION = Path(sys.executable).parent / "provision"
 
 
@@ -33,6 +43,18 @@ def peer(command: str) -> Path:
         subprocess.run([sys.executable, "-m", "venv", VENV], check=True)
         subprocess.run([VENV / "bin" / "pip", "install", "-q", *PACKAGES], check=True)
     return program
+
+
+def versions(contenders: Iterable[str]) -> str:
+    """Return the versions of provision, of Python, and of the tools of some contenders."""
+    names = " ".join(contenders)
+    sites = [str(site) for site in VENV.glob("lib/*/site-packages")]
+    tools = [f"provision {__version__}", f"Python {platform.python_version()}"]
+    for package, words in TOOLS.items():
+        if any(word in names for word in words):
+            (installed,) = distributions(name=package, path=sites)
+            tools.append(f"{package} {installed.version}")
+    return ", ".join(tools)
 
 
 def ansible(

@@ -7,7 +7,7 @@ import json
 from collections.abc import Mapping
 from pathlib import Path
 
-from common import chart, machine
+from common import chart, machine, peers
 from common.measure import Measurements
 
 RESULTS = Path(__file__).resolve().parent.parent / "results"
@@ -35,7 +35,7 @@ def save(
     for tool, values in figures.items():
         ratio = values.wall / figures[baselines[tool] if baselines else base].wall
         print(f"{tool:<30}{values.wall:>8.2f} s{values.cpu:>8.2f} s{ratio:>13.1f}x")
-    details = dict(details or {})
+    details = {**(details or {}), "versions": peers.versions(figures)}
     for what, value in details.items():
         print(f"{what}: {value}")
     RESULTS.mkdir(exist_ok=True)
