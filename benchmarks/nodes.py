@@ -4,7 +4,7 @@
     benchmarks/nodes.py [--nodes SMALL LARGE] [--rounds N] [--image IMAGE] [--memory MIB]
 
 The two sizes take turns, each on its own container nodes. A first small cluster, which bakes the
-node image, is not measured. No command should grow faster than the number of nodes.
+node image, is not measured. The CPU time is the whole machine's, and must not grow per node.
 
 Do not compare absolute times of different runs. Quote the ratios.
 """
@@ -17,8 +17,10 @@ import sys
 import tempfile
 from collections import defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
+from common import machine
 from common.measure import Contender, Measurements, Sample, measure_once
 from common.results import save
 
@@ -33,7 +35,10 @@ def measure_cluster(nodes: int, up_options: Sequence[str]) -> dict[str, Sample]:
 
         def measure(command: str, *options: str) -> Sample:
             program = (sys.executable, "-m", "provision", "--cluster", f"bench{os.getpid()}")
-            return measure_once(Contender(command, [*program, command, *options], cwd=Path(folder)))
+            contender = Contender(command, [*program, command, *options], cwd=Path(folder))
+            cpu_before = machine.cpu_seconds()
+            sample = measure_once(contender)
+            return replace(sample, cpu=machine.cpu_seconds() - cpu_before)
 
         try:
             for command in COMMANDS:
@@ -72,13 +77,16 @@ def main() -> None:
         for nodes in (small, large):
             for command, sample in measure_cluster(nodes, up_options).items():
                 samples[command, nodes].append(sample)
-    figures, baselines = {}, {}
+    figures, baselines, details = {}, {}, {}
     for command in COMMANDS:
         for nodes in (small, large):
             figures[f"{command}, {nodes} nodes"] = Measurements.of(samples[command, nodes])
             baselines[f"{command}, {nodes} nodes"] = f"{command}, {small} nodes"
+        per_node = [figures[f"{command}, {nodes} nodes"].cpu / nodes for nodes in (small, large)]
+        what = f"{command}: the machine's CPU time per node, with {small} and {large} nodes"
+        details[what] = " and ".join(f"{seconds:.2f} s" for seconds in per_node)
     title = f"{large} nodes against {small}"
-    save("nodes", title, figures, base=f"{small} nodes", baselines=baselines)
+    save("nodes", title, figures, details, base=f"{small} nodes", baselines=baselines)
 
 
 if __name__ == "__main__":

@@ -97,6 +97,7 @@ def measure_once(contender: Contender) -> Sample:
         peak = Peak(process.pid)
         peak.start()
         timer = threading.Timer(LIMIT, process.terminate)
+        timer.daemon = True  # Otherwise Python waits for it after Ctrl-C.
         timer.start()
         _, status, usage = os.wait4(process.pid, 0)
         timer.cancel()
