@@ -36,6 +36,20 @@ end
 require "vagrant/util/subprocess"
 Vagrant::Util::Subprocess.singleton_class.prepend(RepeatWithoutService)
 
+# Whenever Vagrant reads a machine's state, it locks that machine's entry in its index for a moment.
+# Another Vagrant, such as that of `provision ls` or of a killed run, would fail instead of waiting.
+module WaitForIndex
+  def get(*arguments)
+    100.times do
+      return super(*arguments)
+    rescue Vagrant::Errors::MachineLocked
+      sleep 0.1
+    end
+    super(*arguments)
+  end
+end
+Vagrant::MachineIndex.prepend(WaitForIndex)
+
 # Return provision's box of Debian, or Debian's box from Vagrant's registry if only that one exists.
 def default_box
   folder = File.expand_path(File.join(ENV["VAGRANT_HOME"] || "~/.vagrant.d", "boxes"))

@@ -94,3 +94,17 @@ def test_the_provider_docker_creates_a_node_at_its_address(tmp_path: Path) -> No
         assert address in lab.on(1, "hostname -I").split()
     finally:
         lab.run("down", "--yes")
+
+
+def test_vagrant_waits_while_another_one_reads_the_same_machine(tmp_path: Path) -> None:
+    (tmp_path / "Vagrantfile").write_text(f"""
+        load {json.dumps(str(ROOT / "Vagrantfile"))}
+        other, own = Array.new(2) {{ Vagrant::MachineIndex.new(Pathname.new(__dir__)) }}
+        entry = Vagrant::MachineIndex::Entry.new
+        entry.name, entry.provider, entry.vagrantfile_path = "busy", "libvirt", __dir__
+        held = other.set(entry)
+        Thread.new {{ sleep 0.5; other.release(held) }}
+        puts "has read #{{own.get(held.id).name}}"
+    """)
+    settings = {"VAGRANT_CWD": str(tmp_path), "VAGRANT_DEFAULT_PROVIDER": "docker"}
+    assert "has read busy" in vagrant(tmp_path, "validate", **settings)
