@@ -34,9 +34,11 @@
           mkdir -p "$root/bin" "$root/tmp" "$root/etc"
           cp /bin/busybox "$root/bin/busybox"
           # Nothing runs in the temporary folder, which may be mounted with noexec.
-          for applet in $(/bin/busybox --list); do
-            [ "$applet" = busybox ] || ln -s /bin/busybox "$root/bin/$applet"
-          done
+          # One process creates the links, because hundreds of `ln` take longer than the import.
+          applets=$(/bin/busybox --list | grep -vx busybox)
+          python3 -ISc 'import os, sys
+          for applet in sys.argv[2:]:
+              os.symlink("/bin/busybox", os.path.join(sys.argv[1], applet))' "$root/bin" $applets
           tar -C "$root" -cf "$root.tar" .
           # The containerd image store keeps an image that it could not unpack.
           docker import --change 'CMD ["sh"]' "$root.tar" {{ probe_image }} ||
