@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import os
 import re
 import shlex
 from functools import cache
@@ -151,7 +152,8 @@ def test_a_name_that_does_not_exist_is_found(name: str) -> None:
     ("page", "end"), [("security.md", None), ("reliability.md", "## Results of")]
 )
 def test_each_claim_names_a_test_that_exists(page: str, end: str | None) -> None:
-    tests = "".join(file.read_text(encoding="utf-8") for file in (ROOT / "tests").rglob("*.py"))
+    files = [file for file in _source_files() if file.is_relative_to(ROOT / "tests")]
+    tests = "".join(file.read_text(encoding="utf-8") for file in files if file.suffix == ".py")
     text = (REFERENCE / page).read_text(encoding="utf-8")
     rows = re.findall(r"^\| (.+) \| (.+) \|$", text[: text.index(end)] if end else text, re.M)
     claims = [row for row in rows if row[0] not in {"claim", "promise", "---"}]
@@ -186,8 +188,12 @@ def _is_unknown(span: str) -> bool:
 
 @cache
 def _source_files() -> list[Path]:
-    files = [file for folder in SOURCE_FOLDERS for file in (ROOT / folder).rglob("*")]
-    files += [ROOT / name for name in ("Makefile", "Vagrantfile", "pyproject.toml")]
+    files = [ROOT / name for name in ("Makefile", "Vagrantfile", "pyproject.toml")]
+    for top in SOURCE_FOLDERS:
+        for folder, inner, names in os.walk(ROOT / top):
+            # The environments of other tools have almost every name.
+            inner[:] = [name for name in inner if not name.startswith(".venv")]
+            files += [Path(folder, name) for name in names]
     return [file for file in files if file.is_file() and file.suffix not in (".md", ".pyc")]
 
 
