@@ -36,8 +36,8 @@ class ParallelChecks:
         self._running: dict[str, Future[list[Finding]]] = {}
 
     def start(self, checks: Iterable[Check]) -> None:
-        """Start checks, slow ones first."""
-        for check in sorted(checks, key=lambda check: not check.slow):
+        """Start checks, slow ones first, unless the others would have to wait for them."""
+        for check in sorted(checks, key=lambda check: (check.occupies_nodes, not check.slow)):
             self._running[check.name] = self._pool.submit(self._findings, check)
 
     def findings(self, check: Check) -> list[Finding]:

@@ -66,6 +66,7 @@ class Check:
             retries.
         repair: the remedy of findings that name none: a command that repairs all of them, or else
             what a person can do.
+        occupies_nodes: whether the nodes answer no other request meanwhile. It then starts last.
     """
 
     name: str
@@ -73,6 +74,7 @@ class Check:
     find: Callable[[ClusterView], Iterable[Finding]]
     slow: bool = False
     repair: Repair | None = None
+    occupies_nodes: bool = False
 
     claim = deprecation.attribute("description")
     check = deprecation.attribute("find")
@@ -109,7 +111,12 @@ class Check:
 
 @deprecation.keywords(claim="description")
 def check(
-    name: str, description: str, *, slow: bool = False, repair: Repair | None = None
+    name: str,
+    description: str,
+    *,
+    slow: bool = False,
+    repair: Repair | None = None,
+    occupies_nodes: bool = False,
 ) -> Callable[[Callable[[ClusterView], Iterable[Finding]]], Check]:
     """Turn a function that returns findings into a Check."""
-    return lambda find: Check(name, description, find, slow, repair)
+    return lambda find: Check(name, description, find, slow, repair, occupies_nodes)

@@ -101,6 +101,7 @@ def _network_faults(view: ClusterView, node: Node) -> Iterator[Finding]:
     "published port, and writes to a volume",
     slow=True,
     repair=repairs.READ_LOGS,
+    occupies_nodes=True,
 )
 def containers(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> list[Finding]:

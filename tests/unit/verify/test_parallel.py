@@ -33,6 +33,22 @@ def test_checks_run_at_the_same_time(view: ClusterView) -> None:
     parallel.stop(30)
 
 
+def test_a_check_that_occupies_the_nodes_starts_after_all_others(
+    view: ClusterView, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("provision.verify.parallel.CHECKS_AT_ONCE", 1)
+    kinds = {"last": {"slow": True, "occupies_nodes": True}, "quick": {}, "slow": {"slow": True}}
+    order = []
+    checks = [
+        Check(name, "it works", lambda _, name=name: order.append(name) or [], **kind)
+        for name, kind in kinds.items()
+    ]
+    parallel = ParallelChecks(view, 30)
+    parallel.start(checks)
+    assert [parallel.findings(check) for check in checks] == [[]] * 3
+    assert order == ["slow", "quick", "last"]
+
+
 def test_a_check_that_was_not_started_runs_when_its_findings_are_needed(view: ClusterView) -> None:
     check = Check("a.late", "it works", lambda _: [FINDING])
     assert ParallelChecks(view, 0).findings(check) == [FINDING]
