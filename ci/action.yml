@@ -19,10 +19,31 @@ inputs:
   test:
     description: Options of `provision test`, such as `--no-idempotence` or `--tests tests/cluster`
     default: ""
+  cache:
+    description: Whether GitHub's own runners keep the node images for a week, instead of building them in each job
+    default: "true"
 runs:
   using: composite
   steps:
-    - shell: sh
+    # Other runners keep their Docker Engine, and may have the images of other projects.
+    - id: images
+      if: inputs.command == 'test' && inputs.cache == 'true' && runner.environment == 'github-hosted'
+      shell: sh
+      run: echo "key=$("$GITHUB_ACTION_PATH/images.sh" key)" >> "$GITHUB_OUTPUT"
+      env:
+        PROVISION_LIKE: ${{ inputs.like }}
+        PROVISION_UP: ${{ inputs.up }}
+    - id: cache
+      if: steps.images.outputs.key
+      uses: actions/cache/restore@v5
+      with:
+        key: ${{ steps.images.outputs.key }}
+        path: ${{ runner.temp }}/provision-images.tar
+    - if: steps.cache.outputs.cache-hit == 'true'
+      shell: sh
+      run: '"$GITHUB_ACTION_PATH/images.sh" load "$RUNNER_TEMP/provision-images.tar"'
+    - id: job
+      shell: sh
       run: '"$GITHUB_ACTION_PATH/provision.sh" "$COMMAND" $PLAY'
       env:
         COMMAND: ${{ inputs.command }}
@@ -31,6 +52,15 @@ runs:
         PROVISION_LIKE: ${{ inputs.like }}
         PROVISION_UP: ${{ inputs.up }}
         PROVISION_TEST: ${{ inputs.test }}
+    # Only after a success, because a failed job may lack the baked image, and a cache cannot be replaced.
+    - if: steps.images.outputs.key && steps.cache.outputs.cache-hit != 'true'
+      shell: sh
+      run: '"$GITHUB_ACTION_PATH/images.sh" save "$RUNNER_TEMP/provision-images.tar"'
+    - if: steps.images.outputs.key && steps.cache.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v5
+      with:
+        key: ${{ steps.images.outputs.key }}
+        path: ${{ runner.temp }}/provision-images.tar
     - if: always() && inputs.command == 'test'
       shell: sh
       run: '"$GITHUB_ACTION_PATH/provision.sh" clean'

@@ -67,3 +67,36 @@ def test_a_job_hides_diffs_with_values_from_a_vault(tmp_path: Path, command: str
         text=True,
     )
     assert process.stdout == "hides: 1\n", process.stderr
+
+
+def run_images(folder: Path, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
+    """Run ci/images.sh with a Docker that always fails."""
+    (folder / "docker").write_text("#!/bin/sh\nexit 1\n")
+    (folder / "docker").chmod(0o755)
+    return subprocess.run(
+        [ROOT / "ci" / "images.sh", *arguments],
+        cwd=folder,
+        env={"PATH": f"{folder}:/usr/bin:/bin", **variables},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+
+
+def test_the_key_of_cached_images_follows_the_settings(tmp_path: Path) -> None:
+    def key(**variables: str) -> str:
+        return run_images(tmp_path, "key", **variables).stdout.rpartition("-")[2]
+
+    keys = [key(), key(PROVISION_UP="--release trixie"), key(PROVISION_LIKE="hosts.ini")]
+    assert key() == keys[0]
+    for name in ("hosts.ini", "provision.yaml"):
+        (tmp_path / name).write_text("changed")
+        keys.append(key(PROVISION_LIKE="hosts.ini"))
+    assert len(set(keys)) == 5
+
+
+def test_a_missing_or_broken_cache_fails_no_job(tmp_path: Path) -> None:
+    assert run_images(tmp_path, "load", "images.tar").stderr == ""
+    run_images(tmp_path, "save", "images.tar")
+    (tmp_path / "images.tar").write_text("cut off")
+    assert "will be built again" in run_images(tmp_path, "load", "images.tar").stderr

@@ -109,7 +109,7 @@ def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
 
 def test_github_action_tests_a_playbook_on_a_new_cluster(job: Job) -> None:
     action = yaml.safe_load((job.source / "ci" / "action.yml").read_text())
-    test = action["runs"]["steps"][0]["run"]
+    (test,) = (step["run"] for step in action["runs"]["steps"] if step.get("id") == "job")
     inputs = {"COMMAND": "test", "PLAY": "site.yml -e release=1"}
     job.run(test, {"GITHUB_ACTION_PATH": str(job.source / "ci"), **inputs})
     for report in ("play.xml", "verify.xml"):
