@@ -48,7 +48,7 @@ class Workspace:
 
     def measure(self, command: str, *arguments: str) -> Sample:
         env = {**self.env, "PROVISION_DIR": str(self.folder), "PROVISION_CLUSTER": NAME}
-        argv = [peers.PROVISION, command, *arguments]
+        argv = [peers.peer("provision"), command, *arguments]
         return measure_once(Contender(command, argv, env, cwd=self.folder))
 
     @property

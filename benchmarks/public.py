@@ -80,7 +80,15 @@ def prepared_nodes(count: int) -> Iterator[Nodes]:
     with nodes(count) as bench_nodes:
         measure_once(peers.provision(bench_nodes.inventory(), peers.HERE / "plays" / "prepare.yml"))
         # DebOps leaves these packages to other roles.
-        install = [peers.PROVISION, "run", "all", "-i", bench_nodes.inventory(), "-m", "apt"]
+        install = [
+            peers.peer("provision"),
+            "run",
+            "all",
+            "-i",
+            bench_nodes.inventory(),
+            "-m",
+            "apt",
+        ]
         measure_once(Contender("packages", [*install, "-a", "name=acl,python3-psycopg2"]))
         # Ansible has only one round, which must not include its logins.
         measure_once(contenders(bench_nodes, peers.HERE / "plays" / "hello.yml")[-1])

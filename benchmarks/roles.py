@@ -34,13 +34,13 @@ def main() -> None:
             "ANSIBLE_PIPELINING": "1",
             "NODE_IMAGE": NodeImages(Engine()).ensure(None, lambda machine, line: None),
         }
-        test = [peers.PROVISION, "test", "web", "--plain", "--nodes", "3"]
+        test = [peers.peer("provision"), "test", "web", "--plain", "--nodes", "3"]
         figures = interleaved(
             [
                 Contender("provision", test, environment, project),
                 Contender(
                     "provision, scenario",
-                    [peers.PROVISION, "test", "molecule/default"],
+                    [peers.peer("provision"), "test", "molecule/default"],
                     environment,
                     project,
                 ),

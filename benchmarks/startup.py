@@ -23,10 +23,11 @@ def main() -> None:
     ansible_playbook = peers.peer("ansible-playbook")
     figures = interleaved(
         [
-            Contender("provision", [peers.PROVISION, "--help"]),
+            Contender("provision", [peers.peer("provision"), "--help"]),
             Contender("ansible-playbook --help", [ansible_playbook, "--help"]),
             Contender(
-                "provision --syntax-check", [peers.PROVISION, "play", "--syntax-check", site]
+                "provision --syntax-check",
+                [peers.peer("provision"), "play", "--syntax-check", site],
             ),
         ],
         rounds,

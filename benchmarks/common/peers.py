@@ -1,8 +1,12 @@
-"""Install the other tools from PyPI in a virtual environment, and run them with good settings."""
+"""Install provision and the other tools in one environment, and run them with good settings.
+
+All tools run on the same Python. It is the newest on the PATH, because the newest ansible-core
+needs a newer one than provision does.
+"""
 
 from __future__ import annotations
 
-import platform
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterable, Sequence
@@ -32,24 +36,34 @@ TOOLS = {
     "molecule": ("molecule",),
 }
 """Maps a package to the words in the names of the contenders that use it."""
-PROVISION = Path(sys.executable).parent / "provision"
+PYTHONS = ("python3.14", "python3.13", "python3.12")
 
 
 def peer(command: str) -> Path:
-    """Return the path of another tool's program. All tools are installed on first use."""
-    program = VENV / "bin" / command
-    if not program.exists():
+    """Return the path of a tool's program. All tools are installed on first use."""
+    if not (VENV / "bin" / "provision").exists():
         print("installing Ansible, Mitogen, pyinfra and Molecule from PyPI", file=sys.stderr)
-        subprocess.run([sys.executable, "-m", "venv", VENV], check=True)
-        subprocess.run([VENV / "bin" / "pip", "install", "-q", *PACKAGES], check=True)
-    return program
+        subprocess.run([_newest_python(), "-m", "venv", "--clear", VENV], check=True)
+        install = [VENV / "bin" / "pip", "install", "-q"]
+        subprocess.run([*install, *PACKAGES, "--editable", HERE.parent], check=True)
+    return VENV / "bin" / command
+
+
+def _newest_python() -> str:
+    for python in filter(None, map(shutil.which, PYTHONS)):
+        # pyenv offers names that it cannot run.
+        trial = subprocess.run([python, "-c", "import ensurepip"], check=False, capture_output=True)
+        if trial.returncode == 0:
+            return python
+    return sys.executable
 
 
 def versions(contenders: Iterable[str]) -> str:
     """Return the versions of provision, of Python, and of the tools of some contenders."""
+    python = subprocess.check_output([peer("python"), "--version"], text=True).strip()
     names = " ".join(contenders)
     sites = [str(site) for site in VENV.glob("lib/*/site-packages")]
-    tools = [f"provision {__version__}", f"Python {platform.python_version()}"]
+    tools = [f"provision {__version__}", python]
     for package, words in TOOLS.items():
         if any(word in names for word in words):
             (installed,) = distributions(name=package, path=sites)
@@ -83,7 +97,7 @@ def pyinfra(inventory: Path, deploy: Path) -> Contender:
 
 
 def provision(inventory: Path, playbook: Path, *options: str) -> Contender:
-    return Contender("provision", [PROVISION, "play", "-i", inventory, playbook, *options])
+    return Contender("provision", [peer("provision"), "play", "-i", inventory, playbook, *options])
 
 
 def with_paramiko(contender: Contender) -> Contender:
