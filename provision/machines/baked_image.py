@@ -93,6 +93,17 @@ def contents(engine: Engine, name: str) -> str | None:
     return None
 
 
+def contents_of_node(engine: Engine, container: str, image: str) -> str:
+    """Return the description of a baked image if a container was created from it, or else ""."""
+    from docker.errors import NotFound
+
+    with docker_errors(f"look for {container}", container), suppress(NotFound):
+        settings = engine.client.api.inspect_container(container)["Config"]
+        if settings["Image"] == image:
+            return base64.b64decode(settings["Labels"].get(_CONTENTS, "")).decode(errors="replace")
+    return ""
+
+
 def commit(engine: Engine, container: str, name: str, base: str, description: str = "") -> str:
     """Remove a node's identity and state, save it as an image, and return the image's ID.
 

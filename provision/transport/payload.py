@@ -18,6 +18,7 @@ from provision.agent import loader
 ZIP_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 HASH_LENGTH = 32
 _reading = threading.Lock()
+_zipping = threading.Lock()
 
 # Python 2 must be able to parse this line. It contains no single quote, newline or exclamation
 # mark, because it passes through the user's login shell, which may be csh.
@@ -61,7 +62,12 @@ class Payload:
         return [python, "-S", "-E", "-X", "utf8", "-c", _boot(), self.name, self.checksum]
 
     def zipped(self) -> bytes:
-        """Return the zip for nodes that lack the code. The zip is reproducible."""
+        """Return the zip for nodes that lack the code. It is reproducible, and built only once."""
+        with _zipping:
+            return self._zip
+
+    @functools.cached_property
+    def _zip(self) -> bytes:
         import zipfile
 
         buffer = io.BytesIO()

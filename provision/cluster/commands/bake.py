@@ -25,6 +25,7 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
+from provision.access.nodes import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.down import down
 from provision.cluster.connections.each_machine import wait_for_interrupted_machines
@@ -162,6 +163,22 @@ def with_baked_images(
                 images[key] = spec.image
         machines.append(dataclasses.replace(spec, image=images[key]))
     return machines
+
+
+def baked_software(cluster: Cluster, specs: Sequence[MachineSpec]) -> dict[Node, Software]:
+    """Return the software of those just created nodes whose baked image describes it."""
+    prefix = f"{baked_image.BAKED_REPOSITORY}:"
+    images = {spec.name: spec.image for spec in specs if (spec.image or "").startswith(prefix)}
+    if not images or cluster.driver.name != "docker":
+        return {}
+    engine, software = Engine(cluster.driver_options), {}
+    for node in cluster.nodes:
+        if image := images.get(node.name):
+            # A killed command may have created the container from another image.
+            container = cluster.spec.instance_name(node.name)
+            if contents := baked_image.contents_of_node(engine, container, image):
+                software[node] = Software.parse(contents)
+    return software
 
 
 def software_variables(variables: Mapping[str, Any]) -> dict[str, Any]:

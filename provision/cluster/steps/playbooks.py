@@ -29,6 +29,7 @@ from provision.runner.events import (
 from provision.runner.options import RunOptions
 from provision.runner.run import run
 from provision.terminal import clean
+from provision.transport.payload import payload
 from provision.transport.session import Sessions
 
 TASK_TIMEOUT = 3600.0
@@ -118,6 +119,15 @@ def run_playbooks(
             run=finished,
         )
     return finished
+
+
+def read_ahead(name: str) -> None:
+    """Fill the caches that the first logins and a playbook need, while new machines boot."""
+    from provision.transport import ssh
+
+    ssh.load()
+    payload().zipped()
+    load_playbook(resource("playbooks", f"{name}.yml"), catalog())
 
 
 def _controller_files(inventory: Inventory) -> dict[str, Any]:

@@ -49,7 +49,12 @@ Record = dict[str, Any]
 
 
 def prepare(
-    cluster: Cluster, sessions: Sessions, *, skip: Collection[str] = (), check: bool = False
+    cluster: Cluster,
+    sessions: Sessions,
+    *,
+    skip: Collection[str] = (),
+    check: bool = False,
+    known: Mapping[Node, Software] = {},
 ) -> Record:
     """Renew the record before an installation, and check the requested version of Consul.
 
@@ -58,12 +63,13 @@ def prepare(
     Parameters:
         skip: nodes that are known not to answer.
         check: only return the record, for a later ``write``.
+        known: the software of nodes that need not be asked.
 
     Raises:
         UsageError: the installation cannot end with the requested version.
     """
-    nodes = [node for node in cluster.nodes if node.name not in skip]
-    software = survey(cluster.view(sessions), nodes)
+    nodes = [node for node in cluster.nodes if node.name not in skip and node not in known]
+    software = {**survey(cluster.view(sessions), nodes), **known}
     record = _renewed(cluster, software)
     if not check:
         write(cluster.store, record)

@@ -34,6 +34,8 @@ if [ -n "$KEY" ]; then
 fi
 end=$(($(cut -d. -f1 /proc/uptime) + TIMEOUT))
 while :; do
+    # The socket is missing until systemd has started.
+    [ ! -S /run/systemd/private ] || timeout 5 systemctl is-system-running --wait >/dev/null 2>&1
     state=$(systemctl is-system-running 2>/dev/null)
     case $state in running|degraded) break;; esac
     [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ] || break

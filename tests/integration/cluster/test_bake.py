@@ -4,27 +4,31 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import pytest
 
-from provision.cluster.commands.bake import Baked, bake
+from provision.cluster.commands.bake import Baked, bake, baked_software
 from provision.cluster.commands.down import down
 from provision.cluster.steps.playbooks import PlaybookFailed
+from provision.cluster.survey.software import survey
 from provision.cluster.up import Up, up
 from provision.errors import UsageError
 from provision.machines import baked_image
 from provision.machines.docker.boot import execute
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.labels import CLUSTER
+from provision.machines.driver import MachineSpec
 from provision.report.command_output import CommandOutput
 from provision.report.narration import Line
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
+from provision.transport.pool import SessionPool
 from tests.integration.http_proxy import http_proxy
 from tests.software import DEBIAN
 
@@ -164,6 +168,38 @@ def test_nodes_from_the_image_need_only_configuration(runs: list[Run]) -> None:
         }
         # The declared shape contains the requested image, not the baked one.
         assert run.result is not None and run.result.cluster.shape.image is None
+
+
+def test_the_image_tells_what_a_survey_of_its_nodes_finds(runs: list[Run], image: str) -> None:
+    cluster = runs[0].result.cluster
+    with SessionPool() as sessions:
+        found = survey(cluster.view(sessions), cluster.nodes)
+    assert all(software.consul.version and software.docker.version for software in found.values())
+    spec = MachineSpec(runs[0].node, 1, 1, 1024, image=image)
+    assert len(found) == 1
+    assert baked_software(cluster, [spec]) == found
+    # A killed command has created the container, and the next one wants other software.
+    assert baked_software(cluster, [replace(spec, image=f"{image}-other")]) == {}
+
+
+def test_a_ci_job_finds_the_images_that_an_earlier_one_has_saved(
+    engine: Engine, image: str, tmp_path: Path
+) -> None:
+    script, file = Path(__file__).parents[3] / "ci" / "images.sh", tmp_path / "images.tar"
+    base = engine.client.images.get(image).labels[baked_image.BASE]
+    # The Engine also has the large images of other tests.
+    (tmp_path / "docker").write_text(
+        f'#!/bin/sh\nif [ "$2" = ls ]; then {shutil.which("docker")} "$@" | '
+        f'grep -xF -e {image} -e {base}; else {shutil.which("docker")} "$@"; fi\n'
+    )
+    (tmp_path / "docker").chmod(0o755)
+    environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    subprocess.run([script, "save", file], env=environment, check=True)
+    engine.client.images.remove(image, force=True)  # Its nodes run, so only the name is removed.
+    loaded = subprocess.run([script, "load", file], capture_output=True, text=True, check=True)
+    file.unlink()
+    assert base in loaded.stdout
+    assert bake("bookworm", VARIABLES, progress=lambda *_: None) == Baked(image, is_new=False)
 
 
 def test_nodes_from_the_image_have_different_identities(engine: Engine, runs: list[Run]) -> None:

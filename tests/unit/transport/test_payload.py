@@ -18,6 +18,10 @@ def test_equal_files_give_equal_zips() -> None:
     assert rebuilt_payload.zipped() == first.zipped()
 
 
+def test_all_nodes_get_one_zip() -> None:
+    assert payload().zipped() is payload().zipped()
+
+
 def test_the_payload_only_contains_the_agent() -> None:
     names = zipfile.ZipFile(io.BytesIO(payload().zipped())).namelist()
     assert names == sorted(names)

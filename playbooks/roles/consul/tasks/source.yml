@@ -74,7 +74,8 @@
   when: consul_source == 'distribution'
 
 - name: Read the installed version again
-  ansible.builtin.import_tasks: version.yml
+  ansible.builtin.include_tasks: version.yml
+  when: consul_needs_program | bool
 
 - name: Check that the chosen version is installed
   ansible.builtin.assert:

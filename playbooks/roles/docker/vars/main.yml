@@ -96,7 +96,7 @@ docker_defers_packages: >-
 # files/configure.py, with the modules that it imports before it.
 docker_program:
   - python3
-  - -Ic
+  - -ISc
   - "{{ lookup('ansible.builtin.file', role_path ~ '/files/start.py') }}"
 docker_modules:
   - [daemon_json, "{{ lookup('ansible.builtin.file', role_path ~ '/files/daemon_json.py') }}"]

@@ -36,10 +36,14 @@ def plan(snapshot: Snapshot, request: UpRequest) -> list[Step[Operation] | Phase
         Announce(snapshot, question=question),
         Phase("Leaving nodes", _remove_nodes(snapshot), _departed(snapshot)),
         Phase("Node image", _prepare_image(snapshot, request, machines)),
-        Phase("Machines", _create_machines(snapshot, machines)),
+        Phase("Machines", _create_machines(snapshot, request, machines)),
         Phase("Connections", [Connect(snapshot.survey)] if request.install else []),
         Phase("Restarts", _restart_resized_vms(snapshot, request)),
-        Phase(snapshot.plan.software, _install_software(snapshot, request), counts_changes=True),
+        Phase(
+            snapshot.plan.software,
+            _install_software(snapshot, request, machines),
+            counts_changes=True,
+        ),
         SaveSettings(snapshot.plan, machines, is_installed=request.install),
     ]
 
@@ -65,13 +69,14 @@ def _prepare_image(snapshot: Snapshot, request: UpRequest, machines: Machines) -
     return [step]
 
 
-def _create_machines(snapshot: Snapshot, machines: Machines) -> Steps:
+def _create_machines(snapshot: Snapshot, request: UpRequest, machines: Machines) -> Steps:
     changes = snapshot.full_plan
     step = CreateMachines(
         machines,
         new=changes.new_nodes,
         stopped=changes.nodes("start"),
         resized=[name for name in changes.nodes("resize") if name not in changes.reboots],
+        next_playbook="install" if request.install else "",
         expected=_Effects.of(snapshot).of_creation,
     )
     return [step]
@@ -90,13 +95,14 @@ def _restart_resized_vms(snapshot: Snapshot, request: UpRequest) -> Steps:
     return [ResizeRunning(new, expected=expected, restarting=changes.reboots, wait=request.wait)]
 
 
-def _install_software(snapshot: Snapshot, request: UpRequest) -> Steps:
+def _install_software(snapshot: Snapshot, request: UpRequest, machines: Machines) -> Steps:
     """Run playbooks/install.yml, which installs Docker and Consul."""
     if not request.install:
         return []
     is_new = snapshot.plan.old is None
     step = Install(
         "install",
+        machines=machines,
         asks_versions=bool(snapshot.plan.changes or snapshot.survey.silent or is_new),
         expected=_Effects.of(snapshot).of_installation,
         restarting=snapshot.full_plan.nodes("restart"),

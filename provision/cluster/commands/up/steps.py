@@ -13,7 +13,7 @@ from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer, Node
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.bake import with_baked_images
+from provision.cluster.commands.bake import baked_software, with_baked_images
 from provision.cluster.commands.up.changes import Plan
 from provision.cluster.commands.up.observe import refuse
 from provision.cluster.commands.up.result import Up
@@ -27,6 +27,7 @@ from provision.cluster.nodes.creation import create_missing, prepare
 from provision.cluster.nodes.data import replacement
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.playbooks import read_ahead
 from provision.cluster.steps.step import Reach, Step, Wrapper
 from provision.cluster.survey import preflight, versions
 from provision.cluster.survey.effects import of_temporary_containers
@@ -37,6 +38,7 @@ from provision.cluster.swarm.install import configure
 from provision.errors import MachineError
 from provision.machines.driver import MachineSpec
 from provision.terminal import quantity
+from provision.threads import ThreadPool
 from provision.verify.checks.formation import is_consul_unformed
 
 
@@ -52,6 +54,10 @@ class Machines:
 
     specs: Sequence[MachineSpec]
     outcomes: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def created(self) -> list[MachineSpec]:
+        return [spec for spec in self.specs if self.outcomes.get(spec.name) == "created"]
 
 
 @dataclass(frozen=True)
@@ -132,12 +138,16 @@ class CreateMachines(SetupStep):
     """Resize, create and start machines, and issue the certificates of all nodes.
 
     ``create_missing`` calls the driver: ``provision/machines/vagrant/driver.py`` for a VM.
+
+    Parameters:
+        next_playbook: the playbook that a later step runs, if any.
     """
 
     machines: Machines
     new: Sequence[str] = ()
     stopped: Sequence[str] = ()
     resized: Sequence[str] = ()
+    next_playbook: str = ""
 
     def describe(self) -> str:
         work = {"resize": self.resized, "add": self.new, "start": self.stopped}
@@ -147,7 +157,10 @@ class CreateMachines(SetupStep):
     def run(self, operation: Operation, /) -> str:
         cluster, names = operation.cluster, [spec.name for spec in self.machines.specs]
         resize.apply(cluster, self.resized, operation.machine_progress)
-        changed = create_missing(cluster, self.machines.specs, operation.machine_progress)
+        with ThreadPool(1) as pool:
+            if self.next_playbook and self.new:
+                pool.submit(read_ahead, self.next_playbook)  # The playbook's step reports errors.
+            changed = create_missing(cluster, self.machines.specs, operation.machine_progress)
         if login_choice.use_working(cluster, operation.sessions, sorted({*names} - {*self.new})):
             cluster.save()
         self.machines.outcomes = dict.fromkeys(names, "running")
@@ -209,10 +222,15 @@ class ResizeRunning(SetupStep):
 
 @dataclass(frozen=True, slots=True)
 class Install(SetupStep):
-    """Run a playbook on some or all nodes, then restart outdated Engines one by one."""
+    """Run a playbook on some or all nodes, then restart outdated Engines one by one.
+
+    Parameters:
+        machines: those of earlier steps. A new one's image tells which software it has.
+    """
 
     playbook: str
     names: Sequence[str] = ()
+    machines: Machines = field(default_factory=lambda: Machines(()))
 
     plays = True
 
@@ -221,7 +239,8 @@ class Install(SetupStep):
 
     def run(self, operation: Operation, /) -> str:
         if self.asks_versions:
-            versions.prepare(operation.cluster, operation.sessions)
+            known = baked_software(operation.cluster, self.machines.created)
+            versions.prepare(operation.cluster, operation.sessions, known=known)
         variables = {
             "docker_warn_of_fallback": False,
             versions.REPORTS_FALLBACKS: True,
