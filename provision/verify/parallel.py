@@ -6,16 +6,21 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
+from dataclasses import replace
 from inspect import signature
 from typing import Any
 
 import pytest
 
+from provision.access.recent_info import RecentInfo
 from provision.access.view import ClusterView, Finding
 from provision.verify.checks.base import Check
 
 CHECKS_AT_ONCE = 8
 NODES_AT_ONCE = 16
+HEAD_START = 0.25
+"""Seconds in which slow checks have the nodes to themselves. A node answers one request at a time,
+so the few requests that start their containers would otherwise take a second."""
 
 
 class ParallelChecks:
@@ -24,12 +29,16 @@ class ParallelChecks:
     Parameters:
         settle: total seconds to wait for all checks to pass.
         prepare: called before a slow check runs; returns findings that prevent it from running.
+
+    Attributes:
+        shared_view: the view of checks that start together. Later ones may follow a user's change.
     """
 
     def __init__(
         self, view: ClusterView, settle: float, prepare: Callable[[], list[Finding]] = list
     ) -> None:
         self._view = view
+        self.shared_view = replace(view, access=RecentInfo(view.access))
         self._deadline = time.monotonic() + settle
         self._pool = ThreadPoolExecutor(CHECKS_AT_ONCE, thread_name_prefix="check")
         self._prepare = prepare
@@ -37,13 +46,17 @@ class ParallelChecks:
 
     def start(self, checks: Iterable[Check]) -> None:
         """Start checks, slow ones first, unless the others would have to wait for them."""
-        for check in sorted(checks, key=lambda check: (check.occupies_nodes, not check.slow)):
-            self._running[check.name] = self._pool.submit(self._findings, check)
+        ordered = sorted(checks, key=lambda check: check.occupies_nodes)
+        early = [check for check in ordered if check.slow and not check.occupies_nodes]
+        wait([self._submit(check, self.shared_view) for check in early], HEAD_START)
+        for check in ordered:
+            if check not in early:
+                self._submit(check, self.shared_view)
 
     def findings(self, check: Check) -> list[Finding]:
         """Wait for a check and return its findings. Raises the check's exception, if any."""
         if check.name not in self._running:
-            self.start([check])
+            self._submit(check, self._view)
         return self._running[check.name].result()
 
     def stop(self, timeout: float) -> None:
@@ -56,10 +69,14 @@ class ParallelChecks:
         self._pool.shutdown(wait=False, cancel_futures=True)
         wait(self._running.values(), timeout)
 
-    def _findings(self, check: Check) -> list[Finding]:
+    def _submit(self, check: Check, view: ClusterView) -> Future[list[Finding]]:
+        self._running[check.name] = self._pool.submit(self._findings, check, view)
+        return self._running[check.name]
+
+    def _findings(self, check: Check, view: ClusterView) -> list[Finding]:
         if check.slow and (blocking_findings := self._prepare()):
             return blocking_findings
-        return check.settle(self._view, max(0.0, self._deadline - time.monotonic()))
+        return check.settle(view, max(0.0, self._deadline - time.monotonic()))
 
 
 def run_node_tests(

@@ -241,7 +241,7 @@ class VerifyPlugin:
                 for item in session.items
                 if isinstance(item, pytest.Function) and item.path.parent == SUITE and host_of(item)
             ],
-            self._view,
+            self._checks.shared_view,
         )
 
     @pytest.hookimpl(tryfirst=True)
