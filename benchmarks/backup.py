@@ -14,10 +14,10 @@ import shlex
 import shutil
 import statistics
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
+from common import peers
 from common.measure import Contender, interleaved
 from common.results import save
 
@@ -127,9 +127,7 @@ def main() -> None:
         script = f'"$@" tar -C {VOLUME} -c . | restic backup -q --stdin'
         commands = {
             "provision": [
-                sys.executable,
-                "-m",
-                "provision",
+                peers.peer("provision"),
                 "--cluster",
                 cluster.name,
                 "cluster",

@@ -23,6 +23,7 @@ from common.results import save
 HERE = Path(__file__).resolve().parent
 PLAYBOOK = HERE / "plays" / "converged.yml"
 DEPLOY = HERE / "deploys" / "converged.py"
+ROUNDS_OF_ANSIBLE = {"ansible, pipelining": 1, "ansible with Mitogen": 1}
 UNDO = "rm -rf /opt/bench; userdel bench 2>/dev/null; groupdel bench 2>/dev/null; true"
 
 
@@ -54,8 +55,7 @@ def nothing_to_change(bench_nodes: Nodes, rounds: int) -> None:
         ),
         peers.keeping_logins(peers.ansible(inventory, PLAYBOOK, forks), bench_nodes.directory),
     ]
-    fewer_rounds = {"ansible, pipelining": min(3, rounds), "ansible with Mitogen": min(3, rounds)}
-    figures = interleaved(contenders, rounds, rounds_of=fewer_rounds)
+    figures = interleaved(contenders, rounds, rounds_of=ROUNDS_OF_ANSIBLE)
     save("converged", f"52 tasks, nothing to change, {forks} nodes", figures)
 
 
@@ -70,7 +70,7 @@ def everything_to_change(bench_nodes: Nodes, rounds: int) -> None:
         with_undo(peers.provision(inventory, PLAYBOOK)),
         with_undo(peers.ansible(inventory, PLAYBOOK, len(bench_nodes.names))),
     ]
-    figures = interleaved(contenders, rounds, warm_up=False)
+    figures = interleaved(contenders, rounds, warm_up=False, rounds_of=ROUNDS_OF_ANSIBLE)
     save("changing", f"52 tasks, everything to change, {len(bench_nodes.names)} nodes", figures)
 
 
@@ -89,7 +89,7 @@ def main() -> None:
                 print(f"{name:<30}{figures.wall:>8.3f} s{figures.cpu:>8.3f} s CPU")
             return
         nothing_to_change(bench_nodes, options.rounds)
-        everything_to_change(bench_nodes, min(3, options.rounds))
+        everything_to_change(bench_nodes, options.rounds)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from common import machine
+from common import machine, peers
 from common.measure import Contender, Measurements, Sample, measure_once
 from common.results import save
 
@@ -34,7 +34,7 @@ def measure_cluster(nodes: int, up_options: Sequence[str]) -> dict[str, Sample]:
     with tempfile.TemporaryDirectory() as folder:
 
         def measure(command: str, *options: str) -> Sample:
-            program = (sys.executable, "-m", "provision", "--cluster", f"bench{os.getpid()}")
+            program = (peers.peer("provision"), "--cluster", f"bench{os.getpid()}")
             contender = Contender(command, [*program, command, *options], cwd=Path(folder))
             cpu_before = machine.cpu_seconds()
             sample = measure_once(contender)

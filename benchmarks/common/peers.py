@@ -20,7 +20,7 @@ from provision import __version__
 HERE = Path(__file__).resolve().parent.parent
 VENV = HERE / ".venv-peers"
 PACKAGES = (
-    "ansible>=12",  # the newest for this Python
+    "ansible-core>=2.19",  # the newest for this Python
     "debops>=3.3,<4",
     "netaddr",
     "mitogen>=0.3.27",
@@ -29,6 +29,8 @@ PACKAGES = (
     "molecule-plugins[docker]",
     "pytest-testinfra",
 )
+COLLECTIONS = "ansible>=12,<13"
+"""DebOps uses parameters that later collections have removed."""
 TOOLS = {
     "ansible-core": ("ansible", "molecule"),
     "mitogen": ("Mitogen",),
@@ -44,7 +46,8 @@ def peer(command: str) -> Path:
     if not (VENV / "bin" / "provision").exists():
         print("installing Ansible, Mitogen, pyinfra and Molecule from PyPI", file=sys.stderr)
         subprocess.run([_newest_python(), "-m", "venv", "--clear", VENV], check=True)
-        install = [VENV / "bin" / "pip", "install", "-q"]
+        install = [VENV / "bin" / "pip", "install", "-q", "--no-warn-conflicts"]
+        subprocess.run([*install, "--no-deps", COLLECTIONS], check=True)
         subprocess.run([*install, *PACKAGES, "--editable", HERE.parent], check=True)
     return VENV / "bin" / command
 
