@@ -55,7 +55,7 @@ demo: prerequisites ## Create and verify a cluster, and keep it running
 	$(PROVISION) verify
 
 down: ## Remove the cluster of `make demo`
-	$(PROVISION) --cluster $(CLUSTER) down --yes
+	$(PYTHON) scripts/demo-down $(CLUSTER)
 
 test: test-prerequisites ## Run the linters, and all tests but the slow ones
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import shutil
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -319,3 +321,25 @@ def test_init_shares_a_declared_cluster_only_on_request(enter: Enter, capsys: Ca
     assert run(["init", "--join"]) == 0
     assert projects_of(store) == [first, second, third]
     assert run(["init", "missing", "--join"]) == 2
+
+
+@pytest.mark.parametrize(
+    ("folder", "has_terminal", "stays"),
+    [("demo", True, True), ("demo", False, False), ("precious", True, False)],
+)
+def test_make_down_asks_before_it_removes_another_projects_cluster(
+    enter, folder, has_terminal, stays
+):
+    enter("precious")
+    store = create()
+    enter(folder)
+    script = Path(__file__).parents[3] / "scripts" / "demo-down"
+    keyboard, terminal = os.openpty()
+    os.write(keyboard, b"n\n")
+    try:
+        stdin = terminal if has_terminal else subprocess.DEVNULL
+        subprocess.run([sys.executable, script, "swarm"], stdin=stdin, timeout=120, check=False)
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
+    assert store.state_file.exists() == stays
