@@ -89,7 +89,7 @@ class Finding:
 NO_CONSUL_LEADER = Finding(
     CLUSTER,
     "has no Consul leader",
-    "most of its servers must be running",
+    "an election needs most of its servers, and can take several seconds",
     "run `provision bootstrap consul` to start them, or `provision recover consul` if most are "
     "permanently lost",
     repair=BOOTSTRAP_CONSUL,
@@ -97,7 +97,7 @@ NO_CONSUL_LEADER = Finding(
 NO_SWARM_LEADER = Finding(
     CLUSTER,
     "has no swarm leader",
-    "most of its managers must be running",
+    "an election needs most of its managers, and can take several seconds",
     "run `provision bootstrap swarm` to start them, or `provision recover swarm` if most are "
     "permanently lost",
     repair=BOOTSTRAP_SWARM,
