@@ -309,7 +309,7 @@ def _duplicate_host_name(api: Api) -> None:
 @pytest.mark.parametrize(
     ("check", "break_it", "node", "words"),
     [
-        (consul.leader, _leaderless, CLUSTER, "has no Consul leader: most of"),
+        (consul.leader, _leaderless, CLUSTER, "has no Consul leader: an election"),
         (consul.leader, _split_leaders, CLUSTER, "several"),
         (consul.autopilot, _unhealthy_server, "n3", "Healthy=False"),
         (consul.peers, _foreign_peer, "x9", "a raft peer at 10.0.0.9:8300, but not in"),
