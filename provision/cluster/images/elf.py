@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import platform
 import struct
 from contextlib import suppress
@@ -12,6 +13,10 @@ MAGIC = b"\x7fELF"
 _BY_NAME = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}
 _BY_NUMBER = {40: "arm", 62: "amd64", 183: "arm64"}
 _PT_INTERP = 3
+_PATH_MAX = 4096
+# The offset, entry size and length of the table of segments; the type and offset of a segment.
+_LAYOUTS_32 = "<28xI10x2H", "<2I"
+_LAYOUTS_64 = "<32xQ14x2H", "<I4xQ"
 
 
 def own_architecture() -> str:
@@ -29,10 +34,19 @@ def architecture(path: Path) -> str:
 
 def needs_loader(path: Path) -> bool:
     """Return whether a program with a known ``architecture`` is linked dynamically."""
+    return loader(path) is not None
+
+
+def loader(path: Path) -> str | None:
+    """Return the path of the loader that starts a program with a known ``architecture``."""
     with path.open("rb") as file, suppress(struct.error):
         header = file.read(64)
-        layout = "<32xQ14x2H" if header[4] == 2 else "<28xI10x2H"
-        offset, size, count = struct.unpack_from(layout, header)
+        table, entry = _LAYOUTS_64 if header[4] == 2 else _LAYOUTS_32
+        offset, size, count = struct.unpack_from(table, header)
         file.seek(offset)
-        return any(struct.unpack_from("<I", file.read(size)) == (_PT_INTERP,) for _ in range(count))
-    return False
+        for _ in range(count):
+            kind, start = struct.unpack_from(entry, file.read(size))
+            if kind == _PT_INTERP:
+                file.seek(start)
+                return os.fsdecode(file.read(_PATH_MAX).partition(b"\0")[0])
+    return None

@@ -172,11 +172,18 @@ def _add_libraries(tree: Tree, program: Path) -> None:
             f"{program.name} needs libraries that are not installed: {', '.join(missing)}",
             hint="add the packages that contain them with --deb; `apt-file search` finds them",
         )
-    # Statically linked programs have no libraries.
-    for name in _LIBRARY.findall(process.stdout):
+    for name in _LIBRARY.findall(process.stdout) or _loader_alone(program, cpu):
         # This machine's copy in /lib would hide a package's in /usr/lib. The loader has one path.
         if f"/usr{name}" not in tree.files or f"=> {name}" not in process.stdout:
             tree.files.setdefault(name, Path(name).resolve())
+
+
+def _loader_alone(program: Path, cpu: str) -> list[str]:
+    """Return the loader of a program that ldd calls static, as with Go's -buildmode=pie."""
+    name = elf.loader(program) if cpu else None
+    # The program could name any file of this machine, such as a key.
+    is_loader = name and Path(name).is_file() and elf.architecture(Path(name)) == cpu
+    return [name] if name and is_loader else []
 
 
 def _run(command: list[str], folder: Path, problem: str, hint: str | None = None) -> None:

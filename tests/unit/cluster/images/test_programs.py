@@ -49,6 +49,20 @@ def test_a_dynamic_program_for_another_system_is_refused(tmp_path, install):
         programs.add_program(Tree(), tmp_path / "tool", "/tool")
 
 
+@pytest.mark.parametrize("is_program", [True, False])
+def test_a_program_without_libraries_gets_its_loader_but_no_other_file(
+    tmp_path, install, monkeypatch, is_program
+):
+    monkeypatch.setattr(programs.elf, "own_architecture", lambda: "arm64")
+    install("ldd", "echo statically linked")
+    loader = tmp_path / "ld.so"
+    loader.write_bytes(arm_program(is_dynamic=False) if is_program else b"a private key")
+    header = arm_program(is_dynamic=True)[:64]
+    (tmp_path / "tool").write_bytes(header + struct.pack("<I4xQ40x", 3, 120) + bytes(loader))
+    programs.add_program(tree := Tree(), tmp_path / "tool", "/tool")
+    assert (str(loader) in tree.files) == is_program
+
+
 def test_a_later_package_provides_a_library(tmp_path_factory, install):
     install("apt-get", 'touch "$3_1.deb"')
     install("dpkg-deb", 'mkdir -p "$3/usr/lib"; cp /bin/sh "$3/usr/lib/$(basename "$2" _1.deb)"')
