@@ -38,10 +38,11 @@ class Cluster:
     system: str
 
     def provision(self, *arguments, **options):
-        """Run a command. Unlike in the other suites, it gets no sources of software."""
+        """Run a command. Unlike in the other suites, it gets no sources, and may pull images."""
         return subprocess.run(
             [sys.executable, "-m", "provision", "--cluster", self.name, *arguments],
             cwd=self.folder,
+            env={**os.environ, "PROVISION_PULL": "missing"},
             stdin=subprocess.DEVNULL,
             text=True,
             check=True,
@@ -125,11 +126,16 @@ def test_traefik_finds_a_service_in_consul(cluster, traefik):
 
 
 def test_every_node_leads_to_one_traefik_behind_the_routing_mesh(cluster, traefik):
-    cluster.on("1", f"docker node update --label-add mesh=entrance {cluster.nodes[0]}")
+    def wait_for_page(node):
+        eventually(partial(cluster.fetch, node, MESH_PORT), accept=f"{PAGE}\n".__eq__, interval=2)
+
+    entrance, *others = cluster.nodes
+    cluster.on("1", f"docker node update --label-add mesh=entrance {entrance}")
     (cluster.folder / "mesh.yaml").write_text(json.dumps(mesh_stack(traefik)))
     cluster.provision("deploy", "stack", "mesh", "-c", "mesh.yaml")
+    wait_for_page(entrance)
     (service,) = json.loads(cluster.on("1", "docker service inspect mesh_proxy"))
     (port,) = service["Endpoint"]["Ports"]
     assert port["PublishMode"] == "ingress", "the port fell back to the mode host"
-    for node in cluster.nodes:
-        eventually(partial(cluster.fetch, node, MESH_PORT), accept=f"{PAGE}\n".__eq__, interval=2)
+    for node in others:
+        wait_for_page(node)
