@@ -214,7 +214,33 @@ def _ansible_loaders() -> Any:
             install_command("ansible"),
         )
         return None
+    _load_in_turn(loaders)
     return loaders
+
+
+def _load_in_turn(loaders: Any) -> None:
+    """Let one thread at a time load a plugin, also when another plugin asks for it.
+
+    The loaders are written for one process per host, and hand out what they have only half loaded.
+    A plugin's constructor runs without the lock, because it may wait for a template.
+    """
+
+    def locked(method: Function) -> Function:
+        @functools.wraps(method)
+        def call(*args: Any, **kwargs: Any) -> Any:
+            with _lock:
+                return method(*args, **kwargs)
+
+        return call
+
+    for owner, name in (
+        (loaders.PluginLoader, "find_plugin_with_context"),
+        (loaders.PluginLoader, "_load_module_source"),
+        (loaders.PluginLoader, "_load_config_defs"),
+        (loaders.Jinja2Loader, "get_with_context"),
+    ):
+        if method := getattr(owner, name, None):  # A later ansible-core may drop a private one.
+            setattr(owner, name, locked(method))
 
 
 def _add_import_path(site: Path) -> None:

@@ -185,6 +185,45 @@ def test_an_action_plugin_can_register_variables(play, tmp_path):
     assert result.returncode == 0, result.stdout + result.stderr
 
 
+SLOW_FILTER = """
+import time
+
+time.sleep(1)
+
+class FilterModule:
+    def filters(self):
+        return {"twice": lambda number: 2 * number}
+"""
+
+SLOW_ACTION = """
+import time
+from ansible.plugins.action import ActionBase
+from ansible.plugins.loader import filter_loader
+
+time.sleep(1)
+
+class ActionModule(ActionBase):
+    def run(self, tmp=None, task_vars=None):
+        filter_loader.add_directory(self._task.args["filters"])
+        time.sleep(float(task_vars["inventory_hostname"]))
+        return {"number": filter_loader.get("twice").j2_function(2)}
+"""
+
+
+def test_no_host_gets_a_plugin_that_another_host_is_still_loading(play, tmp_path):
+    """The name of a host is its delay in seconds."""
+    for file, text in {
+        "action_plugins/slow.py": SLOW_ACTION,
+        "filters/a.py": SLOW_FILTER.replace("twice", "earlier").replace("sleep(1)", "sleep(0)"),
+        "filters/b.py": SLOW_FILTER,
+    }.items():
+        (tmp_path / file).parent.mkdir(exist_ok=True)
+        (tmp_path / file).write_text(text)
+    tasks = "[{slow: {filters: filters}, register: slow}, assert: {that: slow.number == 4}]"
+    result = play(tmp_path, tasks, "-i", "0.0,0.7")
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
 @pytest.mark.long
 def test_an_ansible_for_a_newer_python_is_named_and_the_run_goes_on(tmp_path: Path) -> None:
     (tmp_path / "action_plugins").mkdir()
