@@ -35,9 +35,9 @@
           cp /bin/busybox "$root/bin/busybox"
           # Nothing runs in the temporary folder, which may be mounted with noexec.
           # One process creates the links, because hundreds of `ln` take longer than the import.
-          applets=$(/bin/busybox --list | grep -vx busybox)
+          applets=$(/bin/busybox --list)
           python3 -ISc 'import os, sys
-          for applet in sys.argv[2:]:
+          for applet in set(sys.argv[2:]) - {"busybox"}:
               os.symlink("/bin/busybox", os.path.join(sys.argv[1], applet))' "$root/bin" $applets
           tar -C "$root" -cf "$root.tar" .
           # The containerd image store keeps an image that it could not unpack.
