@@ -21,13 +21,17 @@ NODES_AT_ONCE = 16
 HEAD_START = 0.25
 """Seconds in which slow checks have the nodes to themselves. A node answers one request at a time,
 so the few requests that start their containers would otherwise take a second."""
+SETTLE_TIMEOUT = 30.0
+"""Total seconds to wait for all checks to pass. A leader election is not a fault, and
+autopilot reports a restarted server as healthy only after ten seconds."""
 
 
 class ParallelChecks:
     """Runs checks of the whole cluster in threads.
 
     Parameters:
-        settle: total seconds to wait for all checks to pass.
+        settle: total seconds to wait for all checks to pass. Unless it is less than the default,
+            a check also gets its ``recovery_time``.
         prepare: called before a slow check runs; returns findings that prevent it from running.
 
     Attributes:
@@ -39,7 +43,8 @@ class ParallelChecks:
     ) -> None:
         self._view = view
         self.shared_view = replace(view, access=RecentInfo(view.access))
-        self._deadline = time.monotonic() + settle
+        self._began = time.monotonic()
+        self._settle = settle
         self._pool = ThreadPoolExecutor(CHECKS_AT_ONCE, thread_name_prefix="check")
         self._prepare = prepare
         self._running: dict[str, Future[list[Finding]]] = {}
@@ -76,7 +81,10 @@ class ParallelChecks:
     def _findings(self, check: Check, view: ClusterView) -> list[Finding]:
         if check.slow and (blocking_findings := self._prepare()):
             return blocking_findings
-        return check.settle(view, max(0.0, self._deadline - time.monotonic()))
+        timeout = self._settle
+        if timeout >= SETTLE_TIMEOUT:
+            timeout = max(timeout, check.recovery_time)
+        return check.settle(view, max(0.0, self._began + timeout - time.monotonic()))
 
 
 def run_node_tests(

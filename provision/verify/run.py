@@ -17,6 +17,7 @@ from provision.verify import plugin as fixtures
 from provision.verify import remedies
 from provision.verify.deprecated import Plan, proof
 from provision.verify.failures import shown_path
+from provision.verify.parallel import SETTLE_TIMEOUT
 from provision.verify.plugin import VerifyPlugin
 from provision.verify.project import ProjectTests
 from provision.verify.results import SUITE, CheckResult, findings_of
@@ -38,10 +39,6 @@ PYTEST_OPTIONS = (
     *("-p", "no:pytest11.testinfra"),  # VerifyPlugin provides `host`
     "--import-mode=importlib",
 )
-
-SETTLE_TIMEOUT = 30.0
-"""Total seconds to wait for all checks to pass. A leader election is not a fault, and
-autopilot reports a restarted server as healthy only after ten seconds."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -67,6 +67,7 @@ class Check:
         repair: the remedy of findings that name none: a command that repairs all of them, or else
             what a person can do.
         occupies_nodes: whether the nodes answer no other request meanwhile. It then starts last.
+        recovery_time: seconds that a healthy cluster may need to pass again after a restart.
     """
 
     name: str
@@ -75,6 +76,7 @@ class Check:
     slow: bool = False
     repair: Repair | None = None
     occupies_nodes: bool = False
+    recovery_time: float = 0.0
 
     claim = deprecation.attribute("description")
     check = deprecation.attribute("find")
@@ -117,6 +119,7 @@ def check(
     slow: bool = False,
     repair: Repair | None = None,
     occupies_nodes: bool = False,
+    recovery_time: float = 0.0,
 ) -> Callable[[Callable[[ClusterView], Iterable[Finding]]], Check]:
     """Turn a function that returns findings into a Check."""
-    return lambda find: Check(name, description, find, slow, repair, occupies_nodes)
+    return lambda find: Check(name, description, find, slow, repair, occupies_nodes, recovery_time)

@@ -23,6 +23,7 @@ class CutOff(Finding):
     "swarm.gossip",
     "every node's network agent runs, and knows the other nodes",
     repair=repairs.READ_LOGS,
+    recovery_time=75.0,  # Workers look for a restarted manager once per minute.
 )
 def gossip(view: ClusterView) -> Iterator[Finding]:
     """Count the peers of the ingress network, which every node joins. The fewest come first."""

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
+from provision.verify.checks import network_agents
 from provision.verify.checks.base import Check, ClusterView, Finding
 from provision.verify.parallel import CHECKS_AT_ONCE, ParallelChecks
 from tests.unit.fake_nodes import FakeNodes
@@ -52,6 +55,25 @@ def test_a_check_that_occupies_the_nodes_starts_after_all_others(
 def test_a_check_that_was_not_started_runs_when_its_findings_are_needed(view: ClusterView) -> None:
     check = Check("a.late", "it works", lambda _: [FINDING])
     assert ParallelChecks(view, 0).findings(check) == [FINDING]
+
+
+@pytest.mark.parametrize(
+    ("settle", "seconds_apart", "findings"), [(30, 62, []), (30, 90, [FINDING]), (5, 62, [FINDING])]
+)
+def test_network_agents_get_the_minute_that_docker_needs(
+    view, monkeypatch, settle, seconds_apart, findings
+):
+    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
+    monkeypatch.setattr("provision.verify.parallel.time", clock)
+    monkeypatch.setattr("provision.verify.checks.base.time", clock)
+    monkeypatch.setattr(view.given_up, "wait", lambda seconds: False)
+
+    def find(_):
+        clock.now += 1
+        return [FINDING] if clock.now < seconds_apart else []
+
+    check = replace(network_agents.gossip, find=find, repair=None)
+    assert ParallelChecks(view, settle).findings(check) == findings
 
 
 def test_an_exception_of_a_check_is_raised_where_its_findings_are_needed(view: ClusterView) -> None:
