@@ -33,8 +33,14 @@ def install_archive(home: Path) -> None:
     """Install the collection with ansible-galaxy in a folder for ANSIBLE_HOME."""
     galaxy = [ansible_venv.program("ansible-galaxy"), "collection"]
     environment = dict(os.environ, ANSIBLE_HOME=str(home), LC_ALL="C.UTF-8")
+
+    def run(*arguments: str | Path) -> None:
+        # Ansible refuses pytest's own stderr after a killed `ssh` has left it non-blocking.
+        command = [*galaxy, *arguments]
+        result = subprocess.run(command, env=environment, capture_output=True, text=True)
+        assert result.returncode == 0, result.stderr
+
     with tempfile.TemporaryDirectory() as output:
-        command = [*galaxy, "build", ROOT / "playbooks", "--output-path", output]
-        subprocess.run(command, env=environment, check=True)
+        run("build", ROOT / "playbooks", "--output-path", output)
         (archive,) = Path(output).iterdir()
-        subprocess.run([*galaxy, "install", "--offline", archive], env=environment, check=True)
+        run("install", "--offline", archive)
