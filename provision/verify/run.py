@@ -17,7 +17,7 @@ from provision.verify import plugin as fixtures
 from provision.verify import remedies
 from provision.verify.deprecated import Plan, proof
 from provision.verify.failures import shown_path
-from provision.verify.parallel import SETTLE_TIMEOUT
+from provision.verify.parallel import SETTLE_TIMEOUT as SETTLE_TIMEOUT
 from provision.verify.plugin import VerifyPlugin
 from provision.verify.project import ProjectTests
 from provision.verify.results import SUITE, CheckResult, findings_of
