@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from provision.access.view import CLUSTER, NO_CONSUL_LEADER, NO_SWARM_LEADER, Finding
+from provision.access.view import CLUSTER, Finding
 from provision.verify import remedies
 
 _WITHOUT_SERVER = re.compile(
@@ -47,7 +47,7 @@ class Diagnosis:
 def diagnose(observations: Sequence[Observation], nodes: Collection[str]) -> list[Diagnosis]:
     """Return a diagnosis per fault. Causes come first, then the nodes, then everything else."""
     symptoms = [entry for entry in observations if _is_symptom(entry.finding)]
-    diagnoses = [Diagnosis(entry) for entry in observations if not _is_symptom(entry.finding)]
+    diagnoses = _distinct(entry for entry in observations if not _is_symptom(entry.finding))
     causes = [diagnosis for diagnosis in diagnoses if diagnosis.head.finding.explains]
     outsiders = _outsiders(symptoms)
     first_symptoms: dict[tuple[str, str], Diagnosis] = {}
@@ -70,7 +70,7 @@ def diagnose(observations: Sequence[Observation], nodes: Collection[str]) -> lis
         if is_hearsay and finding.node != CLUSTER:
             return at_fault[0]
         suspects = [c.head.finding.node for c in causes if area in c.head.finding.explains]
-        follows_any_fault = _WITHOUT_SERVER.search(finding.reason) or _is_leaderless(finding)
+        follows_any_fault = finding.node == CLUSTER or _WITHOUT_SERVER.search(finding.reason)
         if follows_any_fault and suspects and not cause_on(finding.node, area):
             return suspects[0]
         return finding.node
@@ -94,13 +94,19 @@ def diagnose(observations: Sequence[Observation], nodes: Collection[str]) -> lis
     return sorted(diagnoses, key=rank)
 
 
+def _distinct(observations: Iterable[Observation]) -> list[Diagnosis]:
+    """Return a diagnosis per fault, although several checks and nodes may have reported it."""
+    diagnoses: dict[tuple[str, str, str], Diagnosis] = {}
+    for entry in observations:
+        finding = entry.finding
+        problem = finding.problem.partition(" according to ")[0]
+        diagnoses.setdefault((finding.node, problem, finding.reason), Diagnosis(entry))
+    return list(diagnoses.values())
+
+
 def _is_symptom(finding: Finding) -> bool:
     is_specific = finding.is_cause or finding.is_final or bool(finding.explains)
     return not is_specific and remedies.is_general(finding)
-
-
-def _is_leaderless(finding: Finding) -> bool:
-    return finding in (NO_SWARM_LEADER, NO_CONSUL_LEADER)
 
 
 def _outsiders(symptoms: Sequence[Observation]) -> set[tuple[str, str]]:

@@ -9,7 +9,7 @@ import re
 import socket
 import time
 from contextlib import closing, suppress
-from typing import Any, Dict, List, Sequence
+from typing import Any, Dict, List, Sequence, Set, Tuple
 
 from provision.agent.cluster import start_files
 from provision.agent.cluster.container_network import reachable
@@ -26,7 +26,8 @@ _LONGEST_SILENCE_MS = 15_000
 
 _VITAL_SETTING = re.compile(
     r"(?:^|[\s{,])\"?(addresses|advertise_addr|bind_addr|bootstrap|ca_file|cert_file|client_addr"
-    r"|data_dir|datacenter|domain|encrypt|key_file|node_id|node_name|ports|server)\"?\s*[=:{]"
+    r"|data_dir|datacenter|domain|encrypt|key_file|node_id|node_name|ports|server)\"?\s*"
+    r"(?:[=:]\s*(\"[^\"]*\"|\w+)?|(?={))"
 )
 
 _GREETINGS: Dict[str, Any] = {
@@ -60,15 +61,23 @@ def identity() -> Dict[str, Any]:
 
 
 def consul_overrides() -> Dict[str, List[str]]:
-    """Return the vital settings in each file that Consul reads after the role's consul.hcl."""
+    """Return the vital settings that differ from the role's consul.hcl, for each later file."""
+    of_role = {(key, value) for key, value in _vital_settings("consul.hcl") if value}
     files = {}
     for name in sorted(os.listdir(CONSUL_SETTINGS)):
         if name > "consul.hcl" and name.endswith((".hcl", ".json")):
-            with suppress(OSError):
-                text = read(os.path.join(CONSUL_SETTINGS, name)).decode(errors="replace")
-                without_comments = re.sub(r"(?m)^\s*(#|//).*", "", text)
-                files[name] = sorted(set(_VITAL_SETTING.findall(without_comments)))
+            files[name] = sorted({key for key, _ in _vital_settings(name) - of_role})
     return {name: keys for name, keys in files.items() if keys}
+
+
+def _vital_settings(name: str) -> Set[Tuple[str, str]]:
+    """Return the vital keys of a file with their values. The value of a block is empty."""
+    try:
+        text = read(os.path.join(CONSUL_SETTINGS, name)).decode(errors="replace")
+    except OSError:
+        return set()
+    without_comments = re.sub(r"(?m)^\s*(#|//).*", "", text)
+    return {(key, value.strip('"')) for key, value in _VITAL_SETTING.findall(without_comments)}
 
 
 def hung(programs: Sequence[str]) -> List[str]:

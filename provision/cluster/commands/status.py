@@ -373,7 +373,7 @@ def _causes(
 
 
 def _overrides(view: ClusterView, checks: Sequence[CheckStatus]) -> CheckStatus:
-    """Return the overrides of failing agents. They come before `bootstrap` only if DNS alone fails.
+    """Return the overrides of failing agents. If DNS alone fails, they all count as causes.
 
     With other symptoms, an override may be harmless, and `bootstrap` may repair the real fault.
     """

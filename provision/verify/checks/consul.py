@@ -109,12 +109,13 @@ def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
             yield Finding(name, "is not a voting raft peer of Consul")
         elif actual[name] != address:
             yield Finding(name, f"is a raft peer at {actual[name]} instead of {address}")
+    owners = {address: name for name, address in expected.items()}
     for name in sorted(actual.keys() - expected.keys()):
-        yield Finding(
-            name,
-            f"is a raft peer at {actual[name]}, but not in the inventory",
-            choices=_undeclared(name),
-        )
+        if actual[name] in owners:
+            yield Finding(owners[actual[name]], f"is a raft peer under the name {name}")
+        else:
+            problem = f"is a raft peer at {actual[name]}, but not in the inventory"
+            yield Finding(name, problem, choices=_undeclared(name))
     leaders = [server["Node"] for server in servers if server.get("Leader")]
     if len(leaders) != 1:
         number = "several raft leaders" if leaders else "no raft leader"
@@ -150,19 +151,32 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
             problem = f"has the Consul address {row['Addr']} instead of {other.address}"
             yield Finding(other.name, problem)
     declared_names = {other.name for other in view.nodes}
-    for unknown in sorted({row["Name"] for row in rows} - declared_names - left):
-        yield Finding(
-            unknown, "is a Consul member, but not in the inventory", choices=_undeclared(unknown)
-        )
+    owners = {other.address: other.name for other in view.nodes}
+    addresses = {row["Name"]: row["Addr"] for row in rows}
+    for unknown in sorted(addresses.keys() - declared_names - left):
+        owner = owners.get(addresses[unknown])
+        if owner and unknown in alive:
+            yield Finding(owner, f"is a Consul member under the name {unknown}")
+        elif owner and owner in alive:
+            yield _former_name(owner, unknown)
+        else:
+            problem = "is a Consul member, but not in the inventory"
+            yield Finding(unknown, problem, choices=_undeclared(unknown))
+
+
+def _former_name(owner: str, name: str) -> Finding:
+    """Report a failed member at a node's address. Autopilot removes the node in its place."""
+    problem = f"has the address of the failed Consul member {name}"
+    repair = _forget(name, to=f"remove {name} from Consul's members")
+    return Finding(owner, problem, repair=repair, is_cause=True, explains=("consul",))
 
 
 def _undeclared(name: str) -> tuple[repairs.Repair, ...]:
-    return (
-        repairs.ADD_NODE,
-        repairs.provision(
-            "consul --management force-leave -prune --", name, to="forget it once it is off"
-        ),
-    )
+    return repairs.ADD_NODE, _forget(name, to="forget it once it is off")
+
+
+def _forget(name: str, *, to: str) -> repairs.Repair:
+    return repairs.provision("consul --management force-leave -prune --", name, to=to)
 
 
 ALIVE, _LEFT = 1, 3  # serf.MemberStatus

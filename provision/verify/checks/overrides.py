@@ -15,6 +15,9 @@ from provision.verify.checks.base import check
 ROLE_FILES = ("consul.hcl", "join.hcl", "00-provision-token.hcl")
 """The files of /etc/consul.d that `bootstrap` writes again."""
 
+_IDENTITY = {"datacenter", "node_name", "server"}
+"""With another value for one of these, an agent is not the member that the inventory declares."""
+
 
 def set_aside(node: Node, name: str) -> Repair | None:
     """Return the command that starts Consul without a file; None if the role owns the file."""
@@ -37,7 +40,10 @@ def settings(view: ClusterView) -> Iterator[Finding]:
         for name, keys in files.items():
             if choice := set_aside(node, name):
                 problem = f"overrides Consul's {', '.join(keys)} in {vitals.CONSUL_SETTINGS}/{name}"
-                yield Finding(node.name, problem, choices=(choice,), explains=("consul",))
+                is_cause = not _IDENTITY.isdisjoint(keys)
+                yield Finding(
+                    node.name, problem, choices=(choice,), is_cause=is_cause, explains=("consul",)
+                )
 
     answers, _ = view.ask_each(view.nodes, lambda node: list(check_node(node)))
     for findings in answers.values():

@@ -41,6 +41,12 @@ def open_firewall(cluster):
     cluster.sh(2, "iptables -w -F INPUT; iptables -w -F OUTPUT")
 
 
+def open_gossip(cluster):
+    cluster.run_last_line()
+    cluster.follow_hints()
+    cluster.sh(2, "iptables -w -F INPUT")
+
+
 def drop_peers(cluster):
     """Drop every packet from the other nodes, so that replies are lost too."""
     for number in (1, 3):

@@ -253,6 +253,18 @@ ONE_MANAGER = {
 """Faults of a cluster whose node 1 is the only manager and server."""
 
 THREE_MANAGERS = {
+    "a file gives Consul another name": Case(
+        incidents.for_consul('{"node_name": "other"}'),
+        "consul.settings",
+        incidents.follow_last_line,
+        first="overrides Consul's node_name",
+    ),
+    "a firewall drops Consul's gossip": Case(
+        "iptables -w -I INPUT -p udp --dport 8301 -j DROP",
+        "machine.ports",
+        incidents.open_gossip,
+        first="UDP 8301",
+    ),
     "a manager's certificates and Consul's log cut short": Case(
         cut(f"{scripts.IDENTITY} {scripts.CONSUL_LOG}"), NOT_STARTED
     ),

@@ -91,6 +91,8 @@ def test_only_vital_settings_in_later_files_count_as_overrides(tmp_path, monkeyp
     (tmp_path / "own.json").write_text('{"ports": {"dns": -1}}')
     (tmp_path / "own.json.rejected").write_text('{"server": false}')
     (tmp_path / "quiet.hcl").write_text('# server = false\nlog_level = "warn"')
+    (tmp_path / "consul.hcl").write_text('node_name  = "n1"\nserver = true\nports {\n}')
+    (tmp_path / "same.json").write_text('{"node_name": "n1", "server": true}')
     api = healthy()
     api.bodies["consul_overrides"] = vitals.consul_overrides()
     (finding,) = overrides.settings.findings(ClusterView(NODES[:1], api))

@@ -19,7 +19,7 @@ from provision.cluster.commands.bootstrap import obstacles
 from provision.cluster.commands.status import CheckStatus, Explanations, NodeStatus, Status
 from provision.cluster.survey.majorities import lost_majorities
 from provision.errors import MachineError
-from provision.verify.checks import base, machines, network, swarm
+from provision.verify.checks import base, machines, network, overrides, swarm
 from provision.verify.diagnosis import Observation, SharedId, diagnose
 from tests.unit.cli.test_large_clusters import command as command
 from tests.unit.cluster.static_cluster import static_cluster
@@ -113,6 +113,49 @@ def test_a_wrong_identity_is_the_only_diagnosis(facts, cause, command):
         assert command in status.next_step[0]
     else:
         assert status.next_step is None
+
+
+def list_member(api, name, *, status):
+    """List a member that has the address of n3."""
+    row = {"Name": name, "Addr": NODES[2].address, "Status": status}
+    api.bodies["/v1/agent/members"] = [*api.bodies["/v1/agent/members"], row]
+
+
+def test_an_agent_under_another_name_is_one_fault_that_bootstrap_refuses():
+    api = identified(healthy())
+    api.overrides["n3", "consul_overrides"] = {"own.json": ["node_name"]}
+    view = ClusterView(NODES, api)
+    assert obstacles.find(view, states_of(api), ["consul"]) == []
+    for row in api.bodies["/v1/agent/members"]:
+        row["Name"] = row["Name"].replace("n3", "other")
+    for peer in api.bodies["/v1/operator/raft/configuration"]["Servers"]:
+        peer["Node"] = peer["Node"].replace("n3", "other")
+    status = status_of(api, overrides.settings)
+    assert heads(status) == ["n3 overrides Consul's node_name in /etc/consul.d/own.json"]
+    assert "own.json.rejected" in status.next_step[0]
+    assert [cause.node for cause in obstacles.find(view, states_of(api), ["consul"])] == ["n3"]
+
+
+def test_a_failed_member_at_the_address_of_a_node_is_removed_first():
+    list_member(api := healthy(), "other", status=4)
+    api.bodies["/v1/operator/keyring"][-1]["NumNodes"] = 5
+    status = status_of(api)
+    (head,) = heads(status)
+    assert head.startswith("n3 has the address of the failed Consul member other")
+    assert status.next_step[0].endswith("force-leave -prune -- other")
+
+
+def test_a_symptom_of_the_cluster_follows_from_the_cause_on_a_node():
+    cause = Finding("n2", "is cut off", is_cause=True, explains=("consul",))
+    keys = Finding(CLUSTER, "cannot list Consul's gossip keys", repair=repairs.BOOTSTRAP_CONSUL)
+    configs = Finding(CLUSTER, "cannot create a config", repair=repairs.BOOTSTRAP_SWARM)
+    observations = [
+        Observation("consul.encryption", keys),
+        Observation("swarm.quorum", configs),
+        Observation("machine.ports", cause),
+    ]
+    diagnoses = diagnose(observations, ["n1", "n2"])
+    assert [diagnosis.head.finding for diagnosis in diagnoses] == [cause, configs]
 
 
 def test_no_state_is_set_aside_while_nobody_knows_which_node_is_the_clone():

@@ -12,7 +12,7 @@ from provision.cluster.survey.majorities import lost_majorities
 from provision.cluster.survey.network_check import fails_membership
 from provision.cluster.survey.node_faults import NodeStatus
 from provision.errors import MachineError
-from provision.verify.checks import machines
+from provision.verify.checks import machines, overrides
 
 
 def find(
@@ -31,6 +31,8 @@ def find(
     members = [node for node, state in states.items() if _has_joined(state)]
     if members and not causes:
         suspected = machines.identity.findings(view)
+        if "consul" in parts:
+            suspected += [f for f in overrides.settings.findings(view) if f.is_cause]
         causes = [cause for cause in suspected if _has_dropped_out(view, cause, parts)]
     return [cause for cause in causes if set(cause.explains).intersection(parts)]
 
