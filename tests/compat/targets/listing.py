@@ -1,0 +1,52 @@
+"""Read the lists of targets, and find the place at which a target has failed.
+
+A line of a list is ``NAME`` for a target that passes, or ``NAME | KIND | PLACE | REASON``.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+KINDS = {
+    "wording": "only a message, a warning or other output differs",
+    "internals": "it inspects or patches the internals of ansible-core",
+    "deliberate": "compatibility.md lists the difference, with its reason",
+    "behavior": "behavior differs, in a way that a playbook is unlikely to meet",
+    "unrunnable": "it fails here under ansible-playbook too, or needs the internet",
+}
+
+_COMMAND = re.compile(r"^\++ ([\w.-]+:\d+): ", re.MULTILINE)
+_FAILED_TASK = re.compile(r"^(?:\[ERROR\]|error): .*\n(?:.*\n){0,3}?Origin: (\S+?:\d+)", re.M)
+_TARGETS = "/targets/"
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A target. ``kind`` is empty if it passes, and ``place`` is the first one that differs."""
+
+    name: str
+    kind: str = ""
+    place: str = ""
+    reason: str = ""
+
+
+def read(file: Path) -> dict[str, Entry]:
+    entries = [Entry(*line.split(" | ")) for line in file.read_text().splitlines()]
+    return {entry.name: entry for entry in entries}
+
+
+def place(log: str, name: str) -> str:
+    """Return the last failed task after the script's last playbook, or else its last command."""
+    traced = [match for match in _COMMAND.finditer(log) if not _is_cleanup(log, match)]
+    since = traced[-1].end() if traced else 0
+    if origins := _FAILED_TASK.findall(log, since):
+        return origins[-1].rpartition(_TARGETS)[2].removeprefix(f"{name}/")
+    return traced[-1][1] if traced else "the start"
+
+
+def _is_cleanup(log: str, command: re.Match[str]) -> bool:
+    """Return whether a command belongs to a trap, or only ends the script."""
+    is_trap = command[1].endswith(":1")
+    return is_trap or log.startswith(("rm ", "exit", "cleanup"), command.end())

@@ -1,0 +1,59 @@
+"""Run a target as root in separate mount, process and network namespaces.
+
+It uses an overlay of this machine's files, which is discarded afterwards.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import IO
+
+from tests.compat import ansible_venv
+
+CHECKOUT = Path(__file__).parents[3]
+
+# $1 is an empty folder, $2 contains the integration tests, and $3 is a script. The other arguments
+# are folders to mount in the sandbox.
+_SANDBOX = """\
+set -e
+scratch=$1 tests=$2 script=$3; shift 3
+mount -t tmpfs tmpfs "$scratch"; cd "$scratch"; mkdir upper work root
+mount -t overlay overlay -o "lowerdir=/,upperdir=upper,workdir=work" root
+mount -t proc proc root/proc; mount -t sysfs -o ro sysfs root/sys
+mount --rbind /dev root/dev; mount -t tmpfs tmpfs root/dev/shm
+mount -t tmpfs tmpfs root/tmp; mount -t tmpfs tmpfs root/run
+for folder; do
+    mkdir -p "root$folder"; mount --bind "$folder" "root$folder"
+    mount -o remount,bind,ro "root$folder"
+done
+mkdir -p root/ansible-core/{bin,home,output}
+sed -i "s|:$HOME:|:/ansible-core/home:|" root/etc/passwd
+cp -r "$tests" root/ansible-core/test; cp "$script" root/ansible-core/run
+ip link set lo up
+exec chroot root bash /ansible-core/run
+"""
+
+
+def run(tests: Path, script: str, output: IO[str], timeout: float) -> int:
+    """Return the script's exit code. Raises subprocess.TimeoutExpired."""
+    ansible = ansible_venv.program("python", newest=True).parents[1]
+    namespaces = ["--mount", "--uts", "--ipc", "--net", "--pid", "--fork", "--kill-child"]
+    if os.getuid():
+        namespaces.append("--map-root-user")
+    with tempfile.TemporaryDirectory() as folder:
+        scratch, file = Path(folder) / "scratch", Path(folder) / "script"
+        scratch.mkdir()
+        file.write_text(script)
+        paths = [scratch, tests, file, ansible, Path(sys.prefix), CHECKOUT]
+        result = subprocess.run(
+            ["unshare", *namespaces, "bash", "-c", _SANDBOX, "sandbox", *map(str, paths)],
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=subprocess.STDOUT,
+            timeout=timeout,
+        )
+    return result.returncode
