@@ -24,11 +24,13 @@ class Usage:
     Parameters:
         nodes: for each volume or path of a service without a home, the nodes that may have files.
         files: for each service with data, the Compose files that deployed it last.
+        folders: for each volume that binds a folder with data, that folder on any of the nodes.
     """
 
     stack: str
     nodes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     files: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    folders: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     @property
     def config_name(self) -> str:
@@ -45,5 +47,6 @@ def read_usage(configs: Iterable[Mapping[str, Any]]) -> dict[str, Usage]:
     for row in configs:
         with suppress(ValueError, LookupError, TypeError):
             fields = json.loads(row["Spec"]["Labels"][RECORD])
-            records[fields["stack"]] = Usage(fields["stack"], fields["nodes"], fields["files"])
+            stack, nodes, files = fields["stack"], fields["nodes"], fields["files"]
+            records[stack] = Usage(stack, nodes, files, fields.get("folders", {}))
     return records

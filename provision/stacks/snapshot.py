@@ -13,7 +13,16 @@ from provision.access.usage import Usage, read_usage
 from provision.agent.docker.service_state import Health, assess
 from provision.compose.conflicts import SwarmObjects
 from provision.stacks.releases import Releases
-from provision.stacks.specs import Row, Spec, is_within, stack_of, unplaced, usual_path, with_names
+from provision.stacks.specs import (
+    Row,
+    Spec,
+    is_within,
+    stack_of,
+    unplaced,
+    usual_path,
+    volume_sources,
+    with_names,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -266,6 +275,24 @@ class Snapshot:
         """Return the nodes on which Swarm lists a container of a service, running or not."""
         identities = {task["NodeID"] for task in self.tasks_of(service) if container_of(task)}
         return {name for name, row in self.layout.entries if row["ID"] in identities}
+
+    def silent_holders_for(self, spec: Row, source: str) -> list[str]:
+        """Return the silent nodes on which a service's mount of a source leads to known data.
+
+        A volume that exists keeps its options, so there it may lead to another source.
+        """
+        sources = {source}
+        for volume, volume_source in volume_sources(spec).items():
+            if volume_source == source:
+                sources |= self._known_sources_of(volume)
+        return sorted({node for other in sources for node in self.silent_holders(other)})
+
+    def _known_sources_of(self, volume: str) -> set[str]:
+        """Return a volume's name, and the folders that it is known to bind on some node."""
+        sources = {volume}
+        for usage in self.usage.values():
+            sources.update(usage.folders.get(volume, ()))
+        return sources
 
     def silent_holders(self, source: str) -> list[str]:
         """Return the silent nodes on which a service is known to have written to a source."""

@@ -61,6 +61,11 @@ def named_volumes(spec: Row) -> list[Spec]:
     return [mount for mount in volumes if mount.get("Source") and "{{" not in mount["Source"]]
 
 
+def volume_sources(spec: Row) -> dict[str, str]:
+    """Return where each named volume has its files: its name, a bound folder, or "" if remote."""
+    return {mount["Source"]: homes.real_source(spec, mount) for mount in named_volumes(spec)}
+
+
 def has_driver(mount: Row) -> bool:
     """Return whether a mount names a driver or options for its volume."""
     return bool((mount.get("VolumeOptions") or {}).get("DriverConfig"))

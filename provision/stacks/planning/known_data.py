@@ -116,7 +116,7 @@ def refuse_silent_holders(known: KnownData, spec: Spec, source: str) -> None:
 
 def _possible_silent_holders(snapshot: Snapshot, spec: Spec, source: str) -> list[str]:
     """Return the nodes that do not answer, may have a source, and meet a service's constraints."""
-    holders = snapshot.silent_holders(source)
+    holders = snapshot.silent_holders_for(spec, source)
     if not holders and source in missing_externals(snapshot, spec):
         holders = list(snapshot.silent)  # An external volume is expected to exist somewhere.
     permitted = allowed(snapshot.layout, spec)

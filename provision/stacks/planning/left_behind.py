@@ -319,7 +319,7 @@ def _name_silent_holders(plan: Plan, spec: Row) -> None:
     if waits_for_home:
         return
     for source in homes.data_of(spec).keys() - _sources_in_use(snapshot):
-        nodes = snapshot.silent_holders(source)
+        nodes = snapshot.silent_holders_for(spec, source)
         if nodes:
             plan.leave(
                 source,

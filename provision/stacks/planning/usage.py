@@ -1,15 +1,15 @@
-"""Plan the record of where a stack's services without a home have data, and of their files."""
+"""Plan the record of where a stack has data, beyond its homes, and of its services' files."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from provision.access.homes import data_of, has_home
+from provision.access.homes import data_of, has_home, volume_source
 from provision.access.usage import Usage
 from provision.stacks.planning.left_behind import Outcome
 from provision.stacks.snapshot import Snapshot
-from provision.stacks.specs import Row, mounts
+from provision.stacks.specs import Row, mounts, volume_sources
 from provision.stacks.steps.looking import RecordUsage
 
 
@@ -27,9 +27,44 @@ def record(snapshot: Snapshot, outcome: Outcome, files: Sequence[str]) -> Iterat
         # The files help to recognize a rename, which only a service with mounts can have.
         if files and mounts(outcome.specs[name]):
             files_by_service[name] = list(files)
-    usage = Usage(snapshot.stack, _nodes_by_source(snapshot, recorded, outcome), files_by_service)
+    nodes = _nodes_by_source(snapshot, recorded, outcome)
+    folders = _folders_by_volume(snapshot, recorded, outcome)
+    usage = Usage(snapshot.stack, nodes, files_by_service, folders)
     if usage != recorded:
         yield RecordUsage(usage)
+
+
+def _folders_by_volume(
+    snapshot: Snapshot, recorded: Usage, outcome: Outcome
+) -> dict[str, list[str]]:
+    """Return the folders that the stack's volumes bind, for as long as those volumes may exist."""
+    earlier = _bound_folders(snapshot.running.values())
+    for volume, recorded_folders in recorded.folders.items():
+        earlier[volume].update(recorded_folders)
+    folders = _bound_folders(outcome.specs.values())
+    for volume, earlier_folders in earlier.items():
+        for folder in earlier_folders:
+            if _may_bind(snapshot, volume, folder):
+                folders[volume].add(folder)
+    return {volume: sorted(folders[volume]) for volume in folders}
+
+
+def _bound_folders(specs: Iterable[Row]) -> defaultdict[str, set[str]]:
+    """Return the folders with data that the volumes of some services bind, by volume."""
+    folders: defaultdict[str, set[str]] = defaultdict(set)
+    for spec in specs:
+        for volume, source in volume_sources(spec).items():
+            if source != volume and source in data_of(spec):
+                folders[volume].add(source)
+    return folders
+
+
+def _may_bind(snapshot: Snapshot, volume: str, folder: str) -> bool:
+    """Return whether a node has a volume that binds a folder, or a node cannot tell."""
+    if snapshot.silent:
+        return True
+    rows = [volumes[volume] for volumes in snapshot.volumes.values() if volume in volumes]
+    return any(volume_source(volume, row["Driver"], row.get("Options")) == folder for row in rows)
 
 
 def _nodes_by_source(snapshot: Snapshot, recorded: Usage, outcome: Outcome) -> dict[str, list[str]]:

@@ -86,6 +86,7 @@ def _existing_volumes(snapshot: Snapshot, spec: Row, former: str, name: str) -> 
     """Return the volumes of one name that a service's next tasks are likely to get, by node.
 
     That is the one at its home. Without a home, those with files count, or else all it can reach.
+    A new single replica joins the home that already has such files.
     """
     volumes = {node: rows[name] for node, rows in snapshot.volumes.items() if name in rows}
     running = snapshot.running.get(former)
@@ -97,7 +98,17 @@ def _existing_volumes(snapshot: Snapshot, spec: Row, former: str, name: str) -> 
     for node, volume in reachable.items():
         if snapshot.has_files(node, _source(volume)):
             with_files[node] = volume
+    at_homes = {node: row for node, row in with_files.items() if _is_at_home(snapshot, node, row)}
+    joins_home = not running and homes.replicas(spec) in (0, 1)
+    if joins_home and at_homes:
+        return at_homes
     return with_files or reachable
+
+
+def _is_at_home(snapshot: Snapshot, node: str, volume: Row) -> bool:
+    """Return whether a node's volume is the data of a home, also of a removed service."""
+    records = snapshot.layout.records.values()
+    return any(home.node == node and _source(volume) in home.data for home in records)
 
 
 def _memory_warning(name: str, nodes: list[str]) -> str:

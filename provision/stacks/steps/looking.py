@@ -33,7 +33,7 @@ class RecordUsage(Step):
     def run(self, nodes: Nodes) -> None:
         usage, engine = self.usage, nodes.manager
         name, labels = usage.config_name, usage.labels
-        if not (usage.nodes or usage.files):
+        if not (usage.nodes or usage.files or usage.folders):
             remove(engine, "configs", name)
         elif engine.get("/configs", {"filters": {"name": [name]}}):
             update(engine, "configs", name, lambda spec: {**spec, "Labels": labels})

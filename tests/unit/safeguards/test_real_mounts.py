@@ -153,6 +153,51 @@ def test_no_new_name_starts_empty_while_the_node_with_the_data_is_down(lab, earl
     assert "precious" in seen(lab, "shop_postgres")
 
 
+@pytest.mark.parametrize("is_deployed", [True, False], ids=["before rm", "after rm"])
+@pytest.mark.parametrize(
+    ("old", "new"), [("/mnt/old", "/mnt/new"), ("", "/mnt/new"), ("/mnt/old", "")]
+)
+def test_no_new_options_start_a_service_empty_while_its_node_is_down(disks, old, new, is_deployed):
+    disks.deploy(top=bound(old), db=DB | on(2, "replicated"))
+    put(disks)
+    if is_deployed:
+        disks.deploy(top=bound(new), db=DB)
+    disks.run("deploy rm shop --yes")
+    disks[2].power(on=False)
+    disks.deploy(web={"image": "web:1"})
+    for name in ("db", "postgres"):
+        disks.refuse(disks.compose(top=bound(new), **{name: DB}), "may be on lab-node-2")
+    disks[2].power(on=True)
+    disks.deploy(top=bound(new), postgres=DB)
+    assert "precious" in seen(disks, "shop_postgres")
+
+
+def test_a_service_can_start_without_a_silent_volume_that_has_other_options(disks):
+    disks.deploy(top=bound("/mnt/old"), db=DB | on(2, "replicated"))
+    disks.run("deploy rm shop --yes")
+    disks[2].power(on=False)
+    disks.run("cluster home shop_postgres --node 1")
+    assert "lab-node-2, which does not answer" in disks.deploy(top=bound("/mnt/new"), postgres=DB)
+    assert disks.running("shop_postgres")[0].machine.index == 1
+
+
+def test_the_record_of_a_bound_folder_ends_with_its_volume(disks):
+    disks.deploy(top=bound("/mnt/old"), db=DB)
+    disks.run("deploy rm shop --yes")
+    assert any(name.startswith("provision-usage") for name in disks.swarm.names("configs"))
+    disks[1].lose("data")
+    disks.run("deploy rm shop --yes")
+    assert not any(name.startswith("provision-usage") for name in disks.swarm.names("configs"))
+
+
+def test_a_new_service_gets_the_options_that_its_volume_has_at_the_home_of_the_data(disks):
+    disks.deploy(top=bound("/mnt/old"), db=DB)
+    disks[2].put("data", "other")
+    line = disks.compose("tools", top=bound(""), tool={"image": "tool:1", "volumes": ["data:/a"]})
+    assert "does not move away from /mnt/old" in disks.run(line)
+    disks.run(f"{line} --exit-on-change")
+
+
 def test_a_copy_is_outdated_only_if_another_one_has_replaced_it(lab, repository):
     lab.deploy(db=DB | on(2))
     lab.run("deploy rm shop --yes")
