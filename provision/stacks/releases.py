@@ -11,7 +11,7 @@ import json
 import secrets
 import zlib
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import asdict, dataclass, fields, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -31,6 +31,7 @@ from provision.stacks.specs import (
     mounts,
     put_mount,
     stack_of,
+    started_beside,
     unplaced,
     with_names,
 )
@@ -51,6 +52,7 @@ class Release:
         services: the Specs by name. They have networks by name, and no homes or pins.
         jobs: the services whose tasks have finished.
         others: the stack's services that were not in its files.
+        beside: for each service that may be a new name, the services beside which it has started.
     """
 
     number: int
@@ -60,6 +62,7 @@ class Release:
     dependencies: Mapping[str, Mapping[str, str]]
     jobs: list[str]
     others: list[str]
+    beside: Mapping[str, list[str]] = field(default_factory=dict)
 
     @property
     def images(self) -> list[str]:
@@ -144,6 +147,7 @@ class History(Releases):
             dependencies,
             sorted(jobs & services.keys()),
             sorted(live.keys() - services.keys()),
+            self._started_beside(),
         )
         self._store(release, self._next_turn(is_running=True))
         self.keep_only(KEPT)
@@ -180,6 +184,17 @@ class History(Releases):
             services = {name: changed(spec) for name, spec in release.services.items()}
             if services != release.services:
                 self._rewrite(identity, replace(release, services=services))
+
+    def _started_beside(self) -> dict[str, list[str]]:
+        """Return the names of the remaining services beside which each service has started."""
+        rows = stack_objects(self._engine, "services", self._stack)
+        names = {row["ID"]: row["Spec"]["Name"] for row in rows}
+        beside = {}
+        for row in rows:
+            others = [names[other] for other in started_beside(row["Spec"]) if other in names]
+            if others:
+                beside[row["Spec"]["Name"]] = others
+        return beside
 
     def _finished(self) -> list[str]:
         rows = [
@@ -222,4 +237,5 @@ def _load(record: Mapping[str, Any]) -> Release:
             hint="upgrade provision",
         )
     data = json.loads(zlib.decompress(base64.b64decode(record["Data"])))
-    return Release(**{field.name: data[field.name] for field in fields(Release)})
+    data.setdefault("beside", {})  # Earlier versions did not record it.
+    return Release(**{entry.name: data[entry.name] for entry in fields(Release)})

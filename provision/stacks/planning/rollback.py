@@ -19,7 +19,7 @@ from provision.stacks.planning.volumes import inherit
 from provision.stacks.releases import Release
 from provision.stacks.request import Request
 from provision.stacks.snapshot import Snapshot
-from provision.stacks.specs import Row, image_of, references
+from provision.stacks.specs import Row, add_started_beside, image_of, references
 from provision.stacks.steps.history import Select
 from provision.stacks.steps.images import NameImage
 
@@ -90,6 +90,7 @@ def plan_rollback(snapshot: Snapshot, request: Request, number: int | None) -> P
     _check_images(plan, stack, builds)
     _warn_of_moved_names(plan, builds)
     _warn_of_unfinished_renames(plan, stack)
+    _reopen_renames(plan, stack, release)
 
     wanted = [spec["Name"] for spec in stack.services]
     outdated_jobs = [job for job in release.differing(snapshot.live) if job not in wanted]
@@ -162,6 +163,39 @@ def _warn_of_unfinished_renames(plan: Plan, stack: Stack) -> None:
                 f"{', '.join(data)}; if that is its new name, run `provision deploy rollback "
                 f"{stack.name} --to {current.number}` to undo this"
             )
+
+
+def _reopen_renames(plan: Plan, stack: Stack, release: Release) -> None:
+    """Warn if a service comes back beside what may be its former self, and label it again.
+
+    With that label, a later --prune stops both in the order that keeps the old one's data.
+    """
+    snapshot = plan.snapshot
+    specs = {spec["Name"]: spec for spec in stack.services}
+    for new_name, new in specs.items():
+        if new_name in snapshot.running or writers.is_shared(new):
+            continue
+        for old_name in release.beside.get(new_name, ()):
+            old = specs.get(old_name) or snapshot.running.get(old_name)
+            data = writers.common_data(snapshot, new, old) if old else []
+            if not data:
+                continue
+            if old_name in snapshot.services:
+                add_started_beside(new, [snapshot.services[old_name]["ID"]])
+            plan.warn(
+                f"service {new_name} comes back beside service {old_name}, and both write to "
+                f"{', '.join(data)}; if that is its former name, run "
+                f"`provision {_command_to_separate(snapshot, new_name, old_name)}` to undo this"
+            )
+
+
+def _command_to_separate(snapshot: Snapshot, new_name: str, old_name: str) -> str:
+    """Return the command that ends two services' time side by side, if possible as a rollback."""
+    for release in reversed(snapshot.releases.by_id.values()):
+        has_both = {new_name, old_name} <= {*release.services, *release.others}
+        if not has_both:
+            return f"deploy rollback {snapshot.stack} --to {release.number}"
+    return f"docker service rm {new_name}"
 
 
 def _looks_like_rename(snapshot: Snapshot, new: Row, old: Row) -> bool:

@@ -274,6 +274,37 @@ def test_a_rollback_to_an_unfinished_rename_says_how_to_undo_it(both, memory):
     assert memory["shop_sessions"] == {"old", "later"}
 
 
+def bring_back_new_name(lab):
+    """Remove shop_sessions, and return the output of a rollback to the release with both names."""
+    follow(lab, "`provision --cluster lab docker service rm shop_sessions`")
+    return lab.run("deploy rollback shop --to 2")
+
+
+def test_a_rollback_that_brings_back_the_new_name_says_how_to_undo_it(both):
+    output = bring_back_new_name(both)
+    assert "shop_sessions comes back beside service shop_redis, and both write to data" in output
+    assert "comes back" not in both.run(re.search("`provision --cluster lab (.*?)`", output)[1])
+    assert both.swarm.names("services") == ["shop_redis"]
+
+
+def test_without_an_earlier_release_that_hint_removes_the_new_name(both):
+    both.run("deploy prune --keep 1 shop --yes")
+    follow(both, bring_back_new_name(both))
+    assert both.swarm.names("services") == ["shop_redis"]
+
+
+def test_prune_keeps_the_order_after_a_rollback_has_brought_back_the_new_name(both, memory):
+    bring_back_new_name(both)
+    both.run("deploy stack shop --prune")
+    assert memory["shop_sessions"] == {"old"}
+
+
+def test_a_rollback_brings_back_a_worker_that_was_added_later_without_a_warning(lab):
+    lab.deploy(redis=REDIS)
+    lab.deploy(redis=REDIS, sessions=CHANGED)
+    assert "comes back" not in bring_back_new_name(lab)
+
+
 def test_a_rollback_brings_back_a_second_service_of_the_files_without_a_warning(lab):
     lab.deploy(redis=REDIS, sessions=CHANGED)
     lab.run(f"{lab.compose(sessions=CHANGED)} --prune")
