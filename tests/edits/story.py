@@ -30,7 +30,7 @@ class Story(DiskFaults):
         self.world, self.folder, self.witness = world, folder, Witness(world)
         self.ledger, self.numbers = self.witness.ledger, self.witness.numbers
         self.stack = self._new_stack(world.stack)
-        self.foreign, self.moved, self.with_other_options = set(), set(), set()
+        self.foreign, self.moved = set(), set()
 
     def tell(self, beginning, edits):
         """Apply the edits, and return the counts of actions and of their outcomes."""
@@ -160,12 +160,13 @@ class Story(DiskFaults):
         self._note_rollback(code)
 
     def _undo_unfinished_rename(self, output):
-        """Follow the hint of a rollback that has brought back a service's former name."""
-        for old, new, command in _COMES_BACK.findall(output):
-            if self.witness.former_names.get(new) == old:
+        """Follow the hint of a rollback that has brought back a service's other name."""
+        former_names = self.witness.former_names
+        for returned, other, command in _COMES_BACK.findall(output):
+            if former_names.get(other) == returned or former_names.get(returned) == other:
                 self.witness.counts["hint undo_rollback"] += 1
                 assert self.witness.run(self.stack.folder, *command.split()).code == 0
-                self.world.await_stop(old)
+                self.world.await_stop(returned)
                 return
 
     def _note_rollback(self, code):
@@ -247,7 +248,6 @@ class Story(DiskFaults):
         for other in self.stack.services.values():
             if other.store == service.store:
                 other.device = device
-        self.with_other_options.add(service.store)
         began_bound = service.storage == "bound" and service.store not in self.moved
         must_warn = self.stack.tasks_of(self.name) and (device or began_bound)
         result = self.stack.deploy(self.edit)
@@ -585,9 +585,7 @@ class Story(DiskFaults):
         if choice == 1 and has_room and can_share:
             stack = self._new_stack(f"{self.world.stack}-{next(self.numbers)}")
             return stack, f"s{self._join(stack, self._companion(service, 1)).number}"
-        # Once its stack is gone, only its node knows a volume whose options the files have changed.
-        is_known = service.store not in self.with_other_options
-        if choice in (1, 2) and is_known and service.storage in (*VOLUMES, "folder"):
+        if choice in (1, 2) and service.storage in (*VOLUMES, "folder"):
             self._remove(stack)
             service.mode, service.replicas, service.node = "replicated", 1, 0
             service.settings, service.reads, service.is_frozen = {}, False, False
