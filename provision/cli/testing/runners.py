@@ -21,6 +21,7 @@ from provision import processes
 from provision.cli import play
 from provision.cli.ansible_cfg import read_settings
 from provision.cli.context import Settings
+from provision.cli.testing import pipes
 from provision.errors import EXIT_ABORTED, UsageError
 from provision.extras import install_command
 from provision.installed_ansible import ansible_program
@@ -137,12 +138,12 @@ class AnsibleRunner:
         vault = self.common.passwords.vault or Vault({})
         color = {"ANSIBLE_NOCOLOR": "1"} if self.common.color is False else {}
         sys.stdout.flush()
-        with vault.as_files() as files:
+        with vault.as_files() as files, pipes.copied(arguments) as (words, copies):
             vault_ids = [f"--vault-id={name}@/dev/fd/{file}" for name, file in files.items()]
             code = processes.run(
-                [ansible_program(ANSIBLE) or ANSIBLE, *vault_ids, *arguments],
+                [ansible_program(ANSIBLE) or ANSIBLE, *vault_ids, *words],
                 env={**os.environ, **color, **_collections_path(), **variables},
-                pass_fds=list(files.values()),
+                pass_fds=[*files.values(), *copies],
                 stdin=processes.INHERIT,
                 grace=10,
                 **streams,

@@ -23,7 +23,7 @@ import click
 from provision import __version__, processes
 from provision.cli.context import COMMAND_LINE, settings
 from provision.cli.output import heading
-from provision.cli.testing import front_end, inputs, rehearsal_inputs, runners
+from provision.cli.testing import front_end, inputs, pipes, rehearsal_inputs, runners
 from provision.cluster.commands.throwaway import throwaway
 from provision.cluster.project import project_folders, workspace
 from provision.errors import EXIT_ABORTED, ProvisionError, UsageError
@@ -205,9 +205,13 @@ def _build(
     environment.pop("GITHUB_ACTIONS", None)
     if store:
         environment[workspace.VARIABLE] = str(store.root)
-    with tempfile.TemporaryFile("w+", errors="replace") as log:
+    with (
+        tempfile.TemporaryFile("w+", errors="replace") as log,
+        pipes.copied(words) as (arguments, copies),
+    ):
         code = processes.run(
-            [sys.executable, "-P", "-m", "provision", *words],
+            [sys.executable, "-P", "-m", "provision", *arguments],
+            pass_fds=copies,
             cwd=folder,
             env=environment,
             stdin=processes.INHERIT,
@@ -248,7 +252,8 @@ def _key(ctx: click.Context, revision: Revision) -> str:
     names = sorted(os.environ.keys() - _ONLY_FOR_CONTROLLER)
     variables = {name: os.environ[name] for name in names if name.startswith(_PREFIXES)}
     parts = [__version__, revision.fingerprint(outside), str(Path.cwd()), words, variables]
-    return hashlib.sha256(json.dumps(parts).encode()).hexdigest()
+    piped = b"\0".join(pipes.contents(words))
+    return hashlib.sha256(json.dumps(parts).encode() + piped).hexdigest()
 
 
 @contextmanager

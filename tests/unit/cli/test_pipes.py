@@ -1,0 +1,38 @@
+"""Child processes get the input of pipes, however often they are started."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from provision.cli.testing import pipes
+
+READ_LAST_WORD = "import sys; print(open('/' + sys.argv[-1].partition('/')[2]).read())"
+
+
+@pytest.fixture
+def ends():
+    readable, writable = os.pipe()
+    with os.fdopen(readable, "rb") as reader, os.fdopen(writable, "wb") as writer:
+        yield reader, writer
+
+
+@pytest.mark.parametrize("prefix", ["", "@", "-i", "--vault-id=prod@", "--vault-password-file="])
+def test_each_child_reads_the_whole_pipe(ends, prefix):
+    reader, writer = ends
+    writer.write(b"secret")
+    writer.close()
+    words = ["site.yml", f"{prefix}/dev/fd/{reader.fileno()}"]
+    for _ in range(2):
+        with pipes.copied(words) as (arguments, descriptors):
+            command = [sys.executable, "-c", READ_LAST_WORD, *arguments]
+            assert subprocess.check_output(command, pass_fds=descriptors) == b"secret\n"
+        assert arguments[1].startswith(f"{prefix}/dev/fd/")
+    assert pipes.contents(words) == [b"secret"]
+
+
+def test_outputs_and_other_words_stay(ends):
+    words = ["--junit", f"/dev/fd/{ends[1].fileno()}", "/dev/fd/9999", "a/dev/stdin", "/dev/fd/1"]
+    with pipes.copied(words) as (arguments, descriptors):
+        assert (arguments, descriptors) == (words, [])
