@@ -9,6 +9,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from functools import cache
 from pathlib import Path
 from typing import IO
 
@@ -38,9 +39,18 @@ exec chroot root bash /ansible-core/run
 """
 
 
+@cache
+def _compiled_environment() -> Path:
+    """Return the environment of Ansible. The sandbox could not store its byte code."""
+    python = ansible_venv.program("python", newest=True)
+    folders = [python.parents[1] / "lib", CHECKOUT / "provision"]
+    subprocess.run([python, "-m", "compileall", "-qq", *folders], check=False)
+    return python.parents[1]
+
+
 def run(tests: Path, script: str, output: IO[str], timeout: float) -> int:
     """Return the script's exit code. Raises subprocess.TimeoutExpired."""
-    ansible = ansible_venv.program("python", newest=True).parents[1]
+    ansible = _compiled_environment()
     namespaces = ["--mount", "--uts", "--ipc", "--net", "--pid", "--fork", "--kill-child"]
     if os.getuid():
         namespaces.append("--map-root-user")

@@ -70,6 +70,7 @@ def write(tests: Path, name: str, mode: Mode, *, host_variables: str = "") -> st
         **dict(re.findall(r"^env/set/(\w+)/(.*)", aliases, re.MULTILINE)),
     }
     lines = [f"cd {_INTEGRATION}", _file("inventory", f"[testgroup]\ntesthost {host_variables}")]
+    lines.append(f"touch {HOME}/bin/virtualenv.sh")  # The sandbox discards what is installed.
     if not mode.by_ansible:
         lines.append(_file(f"{HOME}/bin/ansible-playbook", _wrapper(python, mode)))
         lines.append(f"chmod +x {HOME}/bin/ansible-playbook")
@@ -106,7 +107,7 @@ def _wrapper(python: Path, mode: Mode) -> str:
 
 def _traced(mode: Mode) -> str:
     """Return the commands that run runme.sh, and print the line of each command."""
-    commands = ["PS4='+ ${BASH_SOURCE##*/}:$LINENO: '"]
+    commands = ["PS4='+ ${BASH_SOURCE:+${BASH_SOURCE##*/}}:$LINENO: '"]
     if mode.continues:
         commands.append(_WITHOUT_ERREXIT)
     return "\n".join([*commands, "set -x", ". ./runme.sh"])

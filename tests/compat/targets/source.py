@@ -17,6 +17,7 @@ _ELSEWHERE = re.compile(
     re.MULTILINE,
 )
 """Aliases of targets that test no playbook, or that need Windows or servers on the internet."""
+_OTHER_PROGRAM = re.compile(r"ansible-(config|doc|galaxy|inventory|pull|test)")
 _CHANGES_MACHINE = re.compile(r"^(destructive|skip/docker|needs/(ssh|privileged))", re.MULTILINE)
 
 
@@ -44,10 +45,10 @@ def aliases(tests: Path, name: str) -> str:
 
 
 def candidates(tests: Path) -> list[str]:
-    """Return the targets that run a playbook on Linux."""
+    """Return the targets that test playbooks on Linux, and not another program of Ansible."""
     names = []
     for target in sorted((tests / "integration/targets").iterdir()):
-        if target.name.startswith("ansible-test") or not (target / "aliases").is_file():
+        if _OTHER_PROGRAM.match(target.name) or not (target / "aliases").is_file():
             continue
         script = target / "runme.sh"
         runs_playbook = not script.exists() or "ansible-playbook" in script.read_text()
