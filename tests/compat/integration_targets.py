@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
-from tests.compat.targets import listing, sandbox, script, source
+from tests.compat.targets import listing, node, sandbox, script, source
 from tests.compat.targets.listing import Entry
 from tests.compat.targets.script import Mode
 
@@ -38,8 +38,9 @@ def main() -> int:
         expected = [entry for entry in expected if entry.kind != "unrunnable"]
     LOGS.mkdir(parents=True, exist_ok=True)
     surprises = 0
-    with ThreadPoolExecutor(options.jobs) as pool:
-        places = pool.map(partial(run, tests, mode), [entry.name for entry in expected])
+    with node.temporary() as machine, ThreadPoolExecutor(options.jobs) as pool:
+        names = [entry.name for entry in expected]
+        places = pool.map(partial(run, tests, mode, machine), names)
         for entry, place in zip(expected, places, strict=True):
             is_listed = place == ("" if mode.by_ansible else entry.place)
             surprises += not is_listed
@@ -65,13 +66,14 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def run(tests: Path, mode: Mode, name: str) -> str:
+def run(tests: Path, mode: Mode, machine: node.Node, name: str) -> str:
     """Run a target, and return the place at which it fails; "" if it passes."""
     suffix = ".ansible" if mode.by_ansible else ".continued" if mode.continues else ""
     log = LOGS / f"{name}{suffix}.log"
+    run_script = machine.run if source.needs_node(tests, name) else sandbox.run
     try:
         with log.open("w", encoding="utf-8") as output:
-            status = sandbox.run(tests, script.write(tests, name, mode), output, LIMIT)
+            status = run_script(tests, script.write(tests, name, mode), output, LIMIT)
     except subprocess.TimeoutExpired:
         return f"the limit of {LIMIT:.0f} s"
     return listing.place(log.read_text(errors="replace"), name) if status else ""
