@@ -1,0 +1,1 @@
+- shell: echo {{ role_name == 'web' }} {{ ansible_role_name == 'web' }} >> {{ work }}/out
