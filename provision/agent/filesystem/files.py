@@ -140,10 +140,10 @@ def backup(path: str) -> str:
                 with open(original, "rb") as source:
                     shutil.copyfileobj(source, target, 1 << 20)
                 target.flush()
-                os.fchown(handle, info.st_uid, info.st_gid)
+                mode = _inherit(handle, info, (-1, -1))
                 shutil.copystat(original, safe_path.of_descriptor(handle, name))
                 if (info.st_uid, info.st_gid) != (os.geteuid(), os.getegid()):
-                    os.fchown(handle, info.st_uid, info.st_gid)  # clears set-ID bits, as in Ansible
+                    os.fchmod(handle, _without_set_id(mode))  # as in Ansible
     except OSError as error:
         raise ModuleFailed(f"cannot back up {path}: {error.strerror}") from None
     return copy
@@ -188,7 +188,7 @@ def replace(
     Parameters:
         content: bytes, the path of a file to copy, or an iterable of bytes.
         mode: permission bits. None keeps the current file's, or uses 0666 less the umask.
-        owner: the user ID and group ID. -1 keeps the current file's.
+        owner: the user ID and group ID. -1 keeps the current file's, if this user may set it.
         check: called with the temporary file's path before the file is replaced.
         unsafe_writes: write in place if the file cannot be replaced.
         times: the access time and the modification time in nanoseconds. None is now.
@@ -197,12 +197,6 @@ def replace(
         ModuleFailed: the file cannot be written, or ``check`` fails. The old file is untouched.
     """
     old_status = safe_path.status(path)
-    uid, gid = owner
-    if mode is None:
-        mode = default_mode(old_status, owner)
-    if old_status:
-        uid = old_status.st_uid if uid == -1 else uid
-        gid = old_status.st_gid if gid == -1 else gid
     # Some validators look at a file's suffix. Without a validator, use ".tmp" so that no program
     # mistakes the temporary file for configuration.
     suffix = os.path.splitext(path)[1] if check else ".tmp"
@@ -217,13 +211,12 @@ def replace(
                     in_same_folder = os.path.dirname(temporary) != FALLBACK_TEMP_FOLDER
                     folder = os.path.dirname(path) if in_same_folder else FALLBACK_TEMP_FOLDER
                     check(os.path.join(folder, os.path.basename(temporary)))
-                if (uid, gid) != (-1, -1):
-                    os.fchown(file.fileno(), uid, gid)
+                inherited_mode = _inherit(handle, old_status, owner)
                 if old_status:
                     # Without its ACL, the file's group would get the permissions of the ACL's mask.
                     with contextlib.suppress(OSError, AttributeError):  # macOS has no setxattr
                         os.setxattr(handle, _ACL, os.getxattr(name, _ACL, follow_symlinks=False))
-                os.fchmod(file.fileno(), mode)
+                os.fchmod(file.fileno(), inherited_mode if mode is None else mode)
                 if times:
                     os.utime(file.fileno(), ns=times)
                 os.fsync(file.fileno())
@@ -242,7 +235,34 @@ def default_mode(old_status: Optional[os.stat_result], owner: Tuple[int, int]) -
     mode = stat.S_IMODE(old_status.st_mode)
     if owner[0] in (-1, old_status.st_uid) and owner[1] in (-1, old_status.st_gid):
         return mode
+    return _without_set_id(mode)
+
+
+def _without_set_id(mode: int) -> int:
     return mode & ~stat.S_ISUID & ~(stat.S_ISGID if mode & stat.S_IXGRP else 0)
+
+
+def _inherit(handle: int, old_status: Optional[os.stat_result], owner: Tuple[int, int]) -> int:
+    """Give a new file ``owner``, or else the old file's; return the mode that it inherits.
+
+    Only root can give a file away. Another user keeps it, and if the old group is not one of
+    that user's, the new group gets no more access than everybody had.
+    """
+    if owner != (-1, -1):
+        os.fchown(handle, *owner)
+    if not old_status:
+        return default_mode(None, owner)
+    if owner[0] == -1:
+        with contextlib.suppress(PermissionError):
+            os.fchown(handle, old_status.st_uid, -1)
+    withheld = 0
+    if owner[1] == -1:
+        try:
+            os.fchown(handle, -1, old_status.st_gid)
+        except PermissionError:
+            withheld = stat.S_IRWXG & ~(old_status.st_mode << 3)
+    new_status = os.fstat(handle)
+    return default_mode(old_status, (new_status.st_uid, new_status.st_gid)) & ~withheld
 
 
 def _folder_for_temporary(name: str, unsafe_writes: bool) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from provision.runner.files.contents import MAX_INLINE_SIZE, Content
@@ -40,26 +41,39 @@ def parts(folder: str, follow: bool, below: str = "") -> Iterator[Part]:
     """Yield a folder and everything in it, sorted by name.
 
     Parameters:
-        follow: Follow symbolic links, except those without a target.
+        follow: Follow symbolic links, except those without a target and those that form a cycle.
 
     Raises:
         OSError: A file or folder cannot be read.
     """
+    return _parts(folder, follow, below, ())
+
+
+def _parts(folder: str, follow: bool, below: str, parents: tuple[str, ...]) -> Iterator[Part]:
     yield Part(folder, below, "folder")
+    parents = (*parents, folder)
     with os.scandir(folder) as scan:  # takes a quarter of pathlib's time
         entries = sorted(scan, key=lambda entry: entry.name)
     for entry in entries:
         path = f"{below}/{entry.name}" if below else entry.name
-        if entry.is_dir(follow_symlinks=follow):
-            yield from parts(entry.path, follow, path)
-        elif entry.is_symlink() and not (follow and os.path.exists(entry.path)):  # noqa: PTH110
+        if entry.is_symlink() and not (follow and _can_follow(Path(entry.path), parents)):
             yield Part(entry.path, path, "link")
+        elif entry.is_dir():
+            yield from _parts(entry.path, follow, path, parents)
         elif entry.is_file():
             stat = entry.stat()
             stamp = (stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_ctime_ns)
             yield Part(entry.path, path, "file", stat.st_size, stamp)
         else:
             yield Part(entry.path, path, "file")
+
+
+def _can_follow(link: Path, parents: tuple[str, ...]) -> bool:
+    """Return whether a link has a target, other than a folder that contains the link."""
+    if not os.path.exists(link):  # noqa: PTH110 (Path.exists raises PermissionError)
+        return False
+    target = link.resolve()
+    return not any(Path(parent).resolve().is_relative_to(target) for parent in parents)
 
 
 class Tree:

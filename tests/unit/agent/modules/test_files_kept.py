@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import os
 
 import pytest
 
-from provision.agent.task import collect_warnings
+from provision.agent.filesystem import files, safe_path
+from provision.agent.task import ModuleFailed, collect_warnings
 from tests.differential.folder import OWNERS, Folder, file, folder, link
 
 STATE = {
@@ -114,3 +116,31 @@ def test_a_limit_of_zero_finds_all_files_with_a_warning(call, world):
         assert call("find", paths=os.fspath(world.root), limit=0)["matched"] == 2
     assert "omit limit" in warnings[0]
     assert "use 1 or more" in call("find", paths=os.fspath(world.root), limit=-1)["msg"]
+
+
+@pytest.mark.parametrize(
+    ("is_member", "before", "after"),
+    [(True, 0o660, 0o660), (False, 0o660, 0o600), (False, 0o6775, 0o755)],
+)
+def test_a_user_replaces_a_file_whose_owner_it_cannot_keep(
+    tmp_path, monkeypatch, is_member, before, after
+):
+    def fchown(handle, uid, gid):
+        if uid != -1 or not is_member:
+            raise PermissionError(errno.EPERM, "Operation not permitted")
+
+    def status(path, real_status=safe_path.status):
+        info = real_status(path)
+        return info and os.stat_result((*info[:4], 4001, 4002, *info[6:]))
+
+    dest = tmp_path / "shared"
+    dest.write_text("old")
+    dest.chmod(before)
+    monkeypatch.setattr(os, "fchown", fchown)
+    backup = files.backup(str(dest))
+    assert files.read_bytes(backup) == b"old"
+    monkeypatch.setattr(safe_path, "status", status)
+    with pytest.raises(ModuleFailed, match="not permitted"):
+        files.replace(str(dest), b"new", owner=(4001, -1))
+    files.replace(str(dest), b"new")
+    assert (dest.read_text(), dest.stat().st_mode & 0o7777) == ("new", after)

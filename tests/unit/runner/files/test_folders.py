@@ -102,3 +102,17 @@ def test_old_batches_are_released(folder: Path, monkeypatch: pytest.MonkeyPatch)
     for number in (1, 3, 3, 1):
         batches.get(batch(folder, number), True, reader)
     assert reader.times == 2 + 1 + 2
+
+
+@pytest.mark.parametrize("target", [".", "..", "../..", "link"])
+def test_a_link_that_forms_a_cycle_stays_a_link(folder: Path, target: str) -> None:
+    (folder / "sub/link").symlink_to(target)
+    assert Tree(str(folder), True).steps[-1] == Part(f"{folder}/sub/link", "sub/link", "link")
+
+
+def test_a_link_is_followed_until_it_leads_back(tmp_path: Path) -> None:
+    for name, other in (("inside", "outside"), ("outside", "inside")):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / other).symlink_to(f"../{other}")
+    kinds = {part.below: part.kind for part in Tree(str(tmp_path / "inside"), True).steps}
+    assert kinds == {"": "folder", "outside": "folder", "outside/inside": "link"}
