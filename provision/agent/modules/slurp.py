@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import errno
 import os
 from typing import Any, Dict
 
@@ -10,7 +11,7 @@ from provision.agent.filesystem import files
 from provision.agent.filesystem.files import sha1
 from provision.agent.protocol import MAX_REPLY_BLOB
 from provision.agent.spec import Param, Spec
-from provision.agent.task import ModuleTask
+from provision.agent.task import ModuleFailed, ModuleTask
 
 SPEC = Spec(
     name="slurp",
@@ -43,7 +44,13 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if os.path.isfile(path) and os.path.getsize(path) > MAX_REPLY_BLOB:
         limit = MAX_REPLY_BLOB >> 20
         raise task.fail(f"{path} is too large to be sent; the limit is {limit} MiB", source=path)
-    content = files.read_bytes(path)
+    try:
+        content = files.read_bytes(path)
+    except ModuleFailed as error:
+        is_missing = error.message.endswith(os.strerror(errno.ENOENT))
+        if is_missing and not task.args["as_blob"]:  # Playbooks look for these words.
+            raise task.fail(f"File not found: {error.message}") from None
+        raise
     result = {"changed": False, "source": path}
     if task.args["as_blob"]:
         task.reply_blob = content

@@ -78,7 +78,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     result: Dict[str, Any] = {"match": None}
     if args["port"] is None and args["path"] is None:
         task.emit(f"waiting for {args['timeout']} s to pass\n")
-        time.sleep(max(0.0, args["timeout"] - (time.monotonic() - start)))
+        time.sleep(max(0.0, args["timeout"]))
     else:
         _wait(task, _make_check(task, result), start)
     match: Optional[Match[bytes]] = result["match"]

@@ -226,12 +226,14 @@ def _enable(
         # Only is-enabled reports the state of a unit that was generated from an init script.
         output = manager.control("is-enabled", unit).stdout.split()
         state = output[-1] if output else ""
-    is_enabled = state in ENABLED_STATES
-    # A static unit cannot be enabled or disabled. Enabling a unit that is only enabled until the
-    # next boot, or only through another unit, is a change.
-    needs_change = is_enabled != enabled or (enabled and state in ("enabled-runtime", "indirect"))
-    if state in ("static", "generated", "transient", "alias", "indirect") and not enabled:
-        needs_change = False
+    if state == "indirect":
+        # The lines after the state are the links of the units that this one enables.
+        lines = manager.control("is-enabled", "--full", unit).stdout.strip().splitlines()
+        is_enabled = len(lines) > 1
+    else:
+        is_enabled = state in ENABLED_STATES and state != "enabled-runtime"
+    is_fixed = state in ("static", "generated", "transient", "alias")
+    needs_change = is_enabled != enabled and not is_fixed
     if needs_change:
         result["changed"] = True
         if not task.check:

@@ -78,10 +78,29 @@ def test_apt_refuses_a_star_among_other_names(call: Any, words: list[str]) -> No
     assert "together with" in call("apt", name=["*", "curl"], state="latest", check=True)["msg"]
 
 
-def test_an_indirect_unit_can_be_enabled(monkeypatch: pytest.MonkeyPatch) -> None:
-    status = {"LoadState": "loaded", "UnitFileState": "indirect"}
-    monkeypatch.setattr(systemd.Systemd, "show", lambda *arguments: status)
-    assert systemd.converge(ModuleTask({}, check=True), "a", None, True)["changed"]
+@pytest.mark.parametrize(
+    ("output", "is_enabled"),
+    [
+        ("indirect\n", False),
+        ("indirect\n  /etc/systemd/system/sockets.target.wants/a.socket\n", True),
+        ("enabled-runtime\n", False),
+    ],
+)
+def test_a_unit_counts_as_enabled_if_a_link_starts_it_at_boot(
+    monkeypatch: pytest.MonkeyPatch, output: str, is_enabled: bool
+) -> None:
+    status = {"LoadState": "loaded", "UnitFileState": output.split()[0]}
+    monkeypatch.setattr(systemd.Systemd, "describe", lambda *_: status)
+    monkeypatch.setattr(systemd.Systemd, "control", lambda *_: Completed(0, output, ""))
+    for enabled in (True, False):
+        result = systemd.converge(ModuleTask({}, check=True), "a", None, enabled)
+        assert result["changed"] is (enabled != is_enabled)
+
+
+def test_slurp_starts_its_message_as_ansible_does_if_the_file_is_missing(
+    call: Any, tmp_path: Path
+) -> None:
+    assert call("slurp", src=str(tmp_path / "none"))["msg"].startswith("File not found: ")
 
 
 def test_systemctl_finds_the_bus_of_a_user_after_sudo(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -109,3 +128,12 @@ def test_sysctl_predicts_no_change_of_an_ignored_read_only_value(call: Any, tmp_
     file.write_text("kernel.ostype=Other\n")
     args = {"name": "kernel.ostype", "value": "Other", "sysctl_file": str(file), "reload": False}
     assert not call("sysctl", check=True, sysctl_set=True, ignoreerrors=True, **args)["changed"]
+
+
+def test_wait_for_without_a_condition_waits_for_the_delay_and_the_timeout(
+    call: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pauses: list[float] = []
+    monkeypatch.setattr("time.sleep", pauses.append)
+    monkeypatch.setattr("time.monotonic", lambda: sum(pauses))
+    assert call("wait_for", delay=30, timeout=10)["elapsed"] == 40
