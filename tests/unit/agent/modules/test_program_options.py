@@ -89,7 +89,7 @@ def test_apt_refuses_a_star_among_other_names(call: Any, words: list[str]) -> No
 def test_a_unit_counts_as_enabled_if_a_link_starts_it_at_boot(
     monkeypatch: pytest.MonkeyPatch, output: str, is_enabled: bool
 ) -> None:
-    status = {"LoadState": "loaded", "UnitFileState": output.split()[0]}
+    status = {"LoadState": "loaded", "UnitFileState": output.split(maxsplit=1)[0]}
     monkeypatch.setattr(systemd.Systemd, "describe", lambda *_: status)
     monkeypatch.setattr(systemd.Systemd, "control", lambda *_: Completed(0, output, ""))
     for enabled in (True, False):
