@@ -65,6 +65,7 @@ def write(tests: Path, name: str, mode: Mode, *, host_variables: str = "") -> st
     environment = {
         **_ENVIRONMENT,
         "PATH": f"{HOME}/bin:{python.parent}:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+        "PYTHONPATH": f"{HOME}/bin",  # Some scripts extend it.
         "ANSIBLE_TEST_PYTHON_INTERPRETER": str(python),
         "ANSIBLE_TEST_PYTHON_VERSION": next(python.parents[1].glob("lib/python*")).name[6:],
         **dict(re.findall(r"^env/set/(\w+)/(.*)", aliases, re.MULTILINE)),
