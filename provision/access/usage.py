@@ -14,6 +14,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 FORMAT = 1
+FORMAT_WITH_FOLDERS = 2
 RECORD = "provision.usage"
 
 
@@ -38,7 +39,11 @@ class Usage:
 
     @property
     def labels(self) -> dict[str, str]:
-        return {RECORD: json.dumps({"format": FORMAT, **asdict(self)}, sort_keys=True)}
+        fields = {"format": FORMAT_WITH_FOLDERS, **asdict(self)}
+        if not self.folders:
+            del fields["folders"]
+            fields["format"] = FORMAT
+        return {RECORD: json.dumps(fields, sort_keys=True)}
 
 
 def read_usage(configs: Iterable[Mapping[str, Any]]) -> dict[str, Usage]:

@@ -37,6 +37,8 @@ from provision.stacks.specs import (
 )
 
 FORMAT = 1
+FORMAT_WITH_BESIDE = 2
+"""Earlier versions refuse this format, so only a release that needs the field has it."""
 KEPT = 5
 """The number of releases that a stack keeps."""
 
@@ -218,11 +220,14 @@ class History(Releases):
         }
         labels = {
             **turn,
-            _LABEL: str(FORMAT),
+            _LABEL: str(FORMAT_WITH_BESIDE if release.beside else FORMAT),
             STACK_LABEL: self._stack or turn[STACK_LABEL],
             KEEPS_LABEL: " ".join(sorted(used)),
         }
-        data = base64.b64encode(zlib.compress(json.dumps(asdict(release)).encode())).decode()
+        content = asdict(release)
+        if not release.beside:
+            del content["beside"]
+        data = base64.b64encode(zlib.compress(json.dumps(content).encode())).decode()
         name = f"provision-release-{release.number}-{secrets.token_hex(5)}"
         created = self._engine.post(
             "/configs/create", {"Name": name, "Labels": labels, "Data": data}
@@ -231,11 +236,11 @@ class History(Releases):
 
 
 def _load(record: Mapping[str, Any]) -> Release:
-    if record["Labels"][_LABEL] != str(FORMAT):
+    if record["Labels"][_LABEL] not in (str(FORMAT), str(FORMAT_WITH_BESIDE)):
         raise UsageError(
             f"a later version of provision has recorded the release in config {record['Name']}",
             hint="upgrade provision",
         )
     data = json.loads(zlib.decompress(base64.b64decode(record["Data"])))
-    data.setdefault("beside", {})  # Earlier versions did not record it.
+    data.setdefault("beside", {})
     return Release(**{entry.name: data[entry.name] for entry in fields(Release)})

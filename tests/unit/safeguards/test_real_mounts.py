@@ -181,6 +181,14 @@ def test_a_service_can_start_without_a_silent_volume_that_has_other_options(disk
     assert disks.running("shop_postgres")[0].machine.index == 1
 
 
+@pytest.mark.parametrize(("folder", "number"), [("", 1), ("/mnt/old", 2)])
+def test_only_a_record_with_a_bound_folder_has_the_second_format(disks, folder, number):
+    disks.deploy(top=bound(folder), db=DB)
+    labels = [row["Spec"]["Labels"] for row in disks.swarm.rows["configs"].values()]
+    (record,) = [row["provision.usage"] for row in labels if "provision.usage" in row]
+    assert f'"format": {number}' in record
+
+
 def test_the_record_of_a_bound_folder_ends_with_its_volume(disks):
     disks.deploy(top=bound("/mnt/old"), db=DB)
     disks.run("deploy rm shop --yes")

@@ -287,6 +287,12 @@ def test_a_rollback_that_brings_back_the_new_name_says_how_to_undo_it(both):
     assert both.swarm.names("services") == ["shop_redis"]
 
 
+def test_only_the_release_of_an_unfinished_rename_has_the_second_format(both):
+    labels = [row["Spec"]["Labels"] for row in both.swarm.rows["configs"].values()]
+    formats = [row["provision.release"] for row in labels if "provision.release" in row]
+    assert sorted(formats) == ["1", "2"]
+
+
 def test_without_an_earlier_release_that_hint_removes_the_new_name(both):
     both.run("deploy prune --keep 1 shop --yes")
     follow(both, bring_back_new_name(both))
