@@ -37,7 +37,7 @@ _ENVIRONMENT = {
 _WITHOUT_ERREXIT = """\
 exec 9>&2; errexit=+e
 set() { builtin set $errexit "$@"; [[ $- = *e* ]] && errexit=-e || errexit=+e; builtin set +e; }
-trap '[ $errexit = +e ] || echo "DIFFERS ${BASH_SOURCE##*/}:$LINENO" >&9' ERR
+trap '[ $errexit$BASH_SUBSHELL != -e0 ] || echo "DIFFERS ${BASH_SOURCE##*/}:$LINENO" >&9' ERR
 """
 """Report each command at which `set -e` would end the script, and go on."""
 
@@ -70,6 +70,8 @@ def write(tests: Path, name: str, mode: Mode, *, host_variables: str = "") -> st
         "ANSIBLE_TEST_PYTHON_VERSION": next(python.parents[1].glob("lib/python*")).name[6:],
         **dict(re.findall(r"^env/set/(\w+)/(.*)", aliases, re.MULTILINE)),
     }
+    if (tests / "integration/targets" / name / "ansible_collections").is_dir():
+        environment["ANSIBLE_COLLECTIONS_PATH"] += f":{_INTEGRATION}/targets/{name}"
     lines = [f"cd {_INTEGRATION}", _file("inventory", f"[testgroup]\ntesthost {host_variables}")]
     lines.append(f"touch {HOME}/bin/virtualenv.sh")  # The sandbox discards what is installed.
     if not mode.by_ansible:
