@@ -264,13 +264,16 @@ class RunState:
         return collected
 
     def inventory_variables(self, host: str) -> Mapping[str, Any]:
-        """Return a host's variables in the inventory. There are none for an unknown host."""
+        """Return a host's variables in the inventory. An unknown host has those of ``all``."""
         variables = self._inventory_variables.get(host)
         if variables is None:
             entry = self.inventory.hosts.get(host)
             if entry is None and host in LOCAL_NAMES:  # it has the variables of `all`, too
                 entry = Host(host, vars=dict(magic.LOCALHOST_VARIABLES), implicit=True)
-            variables = self.inventory.variables(entry) if entry is not None else {}
+            variables = self.inventory.variables(entry or Host(host, implicit=True))
+            if entry is None:  # Its name is its address.
+                addresses = ("ansible_host", "ansible_ssh_host")
+                variables = {key: value for key, value in variables.items() if key not in addresses}
             self._inventory_variables[host] = variables
         return variables
 

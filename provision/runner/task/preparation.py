@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -34,6 +35,7 @@ MAX_TIMEOUT = 100_000_000
 """The maximum ``timeout`` in seconds. Timers cannot be set for much longer."""
 OPEN_FILES_VARIABLE = "ansible_python_module_rlimit_nofile"
 _INTERPRETER = "ansible_python_interpreter"
+_OWN_HOSTVARS = re.compile(r"hostvars\[\s*inventory_hostname\s*\]")
 
 
 class TaskPreparation:
@@ -278,6 +280,14 @@ def _rendered_for_own_host(
             with suppress(TemplateError):  # The connection reports it, if it needs the value.
                 values[name] = play.run.templar.render(template, candidate, at=task.at)
                 break
+    # This is Ansible's documented way for a playbook to log in with values of the task's own host.
+    as_own_host = delegate.scope.child({"inventory_hostname": scope["inventory_hostname"]})
+    for name in NAMES - {"ansible_host", "ansible_ssh_host"}:
+        template = delegate.layers.get(name)
+        is_in_playbook = template is not inventory.get(name)
+        if is_in_playbook and is_template(template) and _OWN_HOSTVARS.search(str(template)):
+            with suppress(TemplateError):
+                values[name] = play.run.templar.render(template, as_own_host, at=task.at)
     return values
 
 
