@@ -14,6 +14,7 @@ from provision.inventory.ini_format import read_ini
 from provision.inventory.inventory import Inventory
 from provision.inventory.model import InventoryData
 from provision.inventory.script import is_script, read_script
+from provision.inventory.toml_format import parse_toml
 from provision.inventory.variable_files import read_source
 from provision.inventory.vault import Vault
 from provision.inventory.yaml_format import plugin_location, read_yaml
@@ -61,8 +62,8 @@ def load_inventory(
     """Read inventory sources. Variables of later sources have the higher precedence.
 
     Parameters:
-        sources: files (YAML, INI, or executable scripts), folders of such files, or lists of hosts
-            with at least one comma, such as ``web1,web2,``.
+        sources: files (YAML, INI, TOML, or executable scripts), folders of such files, or lists of
+            hosts with at least one comma, such as ``web1,web2,``.
         vault: passwords for encrypted files.
         strict: treat a missing source as an error instead of a warning.
         merges: merge dictionaries that are set in several places, instead of replacing them.
@@ -241,6 +242,8 @@ def _parse_file(path: Path, vault: Vault | None, *, in_folder: bool = False) -> 
     file = str(path)
     may_be_ini = path.suffix not in YAML_EXTENSIONS
     text = read_source(path, vault, escape=may_be_ini)
+    if path.suffix == ".toml" and (groups := parse_toml(text, file)):
+        return _Part(file, partial(read_yaml, groups, file, in_folder=in_folder))
     looks_like_ini = bool(path.suffix or _INI_SECTION.search(text))
     as_ini = _Part(file, partial(read_ini, text, file))
     # A plugin can accept any extension, such as .config.

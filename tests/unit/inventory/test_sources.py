@@ -16,7 +16,7 @@ from provision.inventory.export import as_graph, as_list
 from provision.inventory.ini_format import read_ini
 from provision.inventory.model import InventoryData
 from provision.inventory.yaml_format import read_yaml
-from provision.located import parse_yaml
+from provision.located import is_trusted, parse_yaml
 from tests.examples import examples
 
 
@@ -295,3 +295,29 @@ def test_variables_beside_the_sources_of_a_folder_are_skipped_as_in_ansible(tmp_
     assert "ignoring port in " in inventory.warnings[0]
     with pytest.raises(InventoryError, match="the group 'port' must be a mapping"):
         load_inventory([str(tmp_path / "db.yml")])
+
+
+def test_a_toml_inventory_has_groups_children_and_variables(tmp_path: Path) -> None:
+    text = """
+        [all.vars]
+        greeting = "hello {{ inventory_hostname }}"
+        [shop]
+        children = ["web"]
+        [web.hosts]
+        "web[1:2]" = {}
+        web3 = { port = 8080 }
+        """
+    inventory = load_inventory([write(tmp_path / "hosts.toml", text)])
+    assert [host.name for host in inventory.match("shop")] == ["web1", "web2", "web3"]
+    assert variables(inventory, "web3")["port"] == 8080
+    assert is_trusted(variables(inventory, "web1")["greeting"])
+
+
+@pytest.mark.parametrize("text", ["[web]\nweb1 port=80", "web1\n[web]", "[db]\n[web]\nweb1"])
+def test_a_file_in_ini_format_may_end_with_toml(tmp_path: Path, text: str) -> None:
+    assert list(load_inventory([write(tmp_path / "hosts.toml", text)]).hosts) == ["web1"]
+
+
+def test_a_mistake_in_a_toml_inventory_is_reported_as_such(tmp_path: Path) -> None:
+    with pytest.raises(InventoryError, match=r"not valid TOML.*line 2"):
+        load_inventory([write(tmp_path / "hosts.toml", "[web.hosts]\nweb1 = {]\n")])

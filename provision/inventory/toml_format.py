@@ -1,0 +1,38 @@
+"""Inventories in TOML format: tables as in YAML, except that ``children`` is a list of names.
+
+https://docs.ansible.com/ansible/latest/plugins/inventory/toml.html
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from provision.errors import InventoryError, Location
+from provision.located import trust
+
+_GROUP_TABLE = re.compile(r"^\s*\[[^\]]+\.(hosts|vars)\b", re.MULTILINE)
+
+
+def parse_toml(text: str, file: str) -> dict[str, Any] | None:
+    """Return the groups in the form of a YAML inventory, or None if the text may be INI.
+
+    Raises:
+        InventoryError: the text has tables of an inventory, but is not valid TOML.
+    """
+    import tomllib  # few inventories need it
+
+    at = Location(file)
+    try:
+        groups = tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        if _GROUP_TABLE.search(text):
+            raise InventoryError(f"this is not valid TOML: {error}", at=at) from None
+        return None
+    tables = [group for group in groups.values() if isinstance(group, dict)]
+    if len(tables) < len(groups) or not any(tables):
+        return None
+    for group in tables:
+        if isinstance(group.get("children"), list):
+            group["children"] = dict.fromkeys(map(str, group["children"]))
+    return dict(trust(groups, at))
