@@ -85,7 +85,7 @@ def look_up(
         undefined.use()
     if scope is None:
         raise TemplateError(f"the lookup '{name}' is called without variables")
-    request = Request(short_name, list(terms), lookup_options, scope)
+    request = Request(short_name, list(terms), lookup_options, scope, errors == "strict")
     try:
         refuse_overwrite(request)
         return list(function(request))

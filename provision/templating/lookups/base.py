@@ -14,12 +14,13 @@ from provision.templating.scope import Scope
 
 
 class Request(NamedTuple):
-    """One call of a lookup."""
+    """One call of a lookup. ``is_strict`` is whether a failure is an error for the caller."""
 
     name: str
     terms: list[Any]
     options: dict[str, Any]
     scope: Scope
+    is_strict: bool = True
 
     def items(self) -> list[Any]:
         """Return the terms as one list, with lists among them flattened by one level."""

@@ -98,19 +98,35 @@ def first_found(request: Request) -> list[Any]:
                 f"first_found needs file names or dictionaries, not '{type(term).__name__}'"
             )
         else:
-            names.append((str(term), _split(options["paths"])))
+            parts = dict.fromkeys([str(term), *re.split("[,;]", term)])  # It may be a list.
+            names.extend((name, _split(options["paths"])) for name in parts if name)
     names.extend((name, _split(options["paths"])) for name in _split(options["files"]))
-    for name, paths in names:
-        for candidate in [str(Path(path, name)) for path in paths] or [name]:
-            for location in request.places(candidate, options["folder"]):
-                if location.is_file():
-                    return [str(location.absolute())]
+    candidates = [str(Path(path, name)) for name, paths in names for path in paths or [""]]
+    if file := _first_file(request, candidates, options["folder"]):
+        return [file]
     if skip:
         return []
+    # Since ansible-core 2.22, the task's module selects a subfolder. Only an error becomes a file
+    # here, so that a playbook for an earlier release keeps its result.
+    if request.is_strict and options["folder"] == ".":
+        in_subfolders = {_first_file(request, candidates, folder) for folder in _SUBFOLDERS} - {""}
+        if len(in_subfolders) == 1:
+            return list(in_subfolders)
     names_text = ", ".join(name for name, _ in names)
     raise TemplateError(
         f"none of these files exists: {names_text}", hint="create one of them, or set skip=True"
     )
+
+
+_SUBFOLDERS = ("files", "templates", "vars")
+
+
+def _first_file(request: Request, names: list[str], folder: str) -> str:
+    for name in names:
+        for location in request.places(name, folder):
+            if location.is_file():
+                return str(location.absolute())
+    return ""
 
 
 def _split(value: Any) -> list[str]:

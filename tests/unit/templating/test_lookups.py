@@ -86,3 +86,17 @@ def test_a_password_has_only_the_chosen_characters_and_repeats_with_a_seed() -> 
 def test_a_stored_password_is_not_written_again(tmp_path: Path) -> None:
     (file := tmp_path / "with space").write_text("stored")
     assert lookup("password", file) == file.read_text() == "stored"
+
+
+def test_first_found_searches_a_roles_subfolders_only_instead_of_failing(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("files/only", "files/both", "templates/both", "fallback"):
+        Path(name).parent.mkdir(exist_ok=True)
+        Path(name).touch()
+    assert lookup("first_found", "only") == str(tmp_path / "files/only")
+    assert lookup("first_found", "only", "'fallback'") == str(tmp_path / "fallback")
+    assert lookup("first_found", "only,fallback") == str(tmp_path / "fallback")
+    assert lookup("first_found", "only", "skip=true") == []
+    assert lookup("first_found", "only", "errors='ignore'") is None
+    with pytest.raises(TemplateError, match="none of these files exists"):
+        lookup("first_found", "both")
