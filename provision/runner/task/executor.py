@@ -204,12 +204,13 @@ class TaskExecutor:
         return result
 
     def _label(self, item: Item, scope: Scope, result: Result) -> str:
-        """Return the label of an item. As in Ansible, an error in the label fails the item."""
+        """Return the label of an item. An error in it is only a warning, as the item has run."""
         try:
             label = item.label(self._templar, self._registration.scope_after(result, scope))
         except ProvisionError as error:
             label = item.loop.label
-            result.update(failed=True, msg=f"loop_control: label: {error}")
+            warning = f"loop_control: label: {error.message}"
+            result["warnings"] = [*result.get("warnings", ()), warning]
         return self._censor.label(label)
 
     # attempts
