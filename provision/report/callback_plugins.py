@@ -64,7 +64,8 @@ def find_callbacks(
     display = import_module("ansible.utils.display").Display()
     display.verbosity = arguments["verbosity"]
     display.display = _printer(console, hide_plugin_secrets)
-    replacement = _load(_find(loader, stdout), stdout, console) if stdout else None
+    stdout_class = _find(loader, stdout) if stdout else None
+    replacement = _load(stdout_class, stdout, console) if stdout else None
     plugins = [replacement] if replacement else []
     classes: dict[str, Any] = {}
     for name in enabled:
@@ -74,7 +75,7 @@ def find_callbacks(
         if not _needs_enabling(plugin):
             classes.setdefault(plugin.ansible_name, plugin)
     for name, plugin in classes.items():
-        if getattr(plugin, "CALLBACK_TYPE", "") != "stdout":
+        if plugin is not stdout_class and getattr(plugin, "CALLBACK_TYPE", "") != "stdout":
             plugins += filter(None, [_load(plugin, name, console)])
     return CallbackPlugins(console, plugins, replaces_console=replacement is not None)
 

@@ -227,3 +227,9 @@ def test_a_callback_that_cannot_work_is_named_and_the_run_goes_on(play, tmp_path
     assert result.returncode == 0, result.stdout + result.stderr
     assert "example' is not used" in result.stderr and message in result.stderr
     assert "'a.b.absent' is not used" in result.stderr
+
+
+def test_a_stdout_callback_without_a_type_is_called_once(play, tmp_path) -> None:
+    write_plugin(tmp_path, "callback", "def v2_runner_on_ok(self, result): print('was ok')")
+    (tmp_path / "ansible.cfg").write_text("[defaults]\nstdout_callback = example")
+    assert play(tmp_path, "[debug: {}]", "-i", "one,").stdout.count("was ok") == 1
