@@ -12,15 +12,15 @@ MAX_VAULT_BYTES = 2**18
 """Searching each event for the lines of a larger file, such as an archive, would be too slow."""
 
 NOTICE = (
-    "this output contains a value from a vault or a prompt; set PROVISION_HIDE_SECRETS=1 to hide "
-    "such values, or 0 if you print them on purpose"
+    "this output contains a value from a vault or a prompt, or a no_log argument of a role; set "
+    "PROVISION_HIDE_SECRETS=1 to hide such values, or 0 if you print them on purpose"
 )
 
 _answers: set[str] = set()
 
 
 def add_answer(answer: str) -> None:
-    """Record what the user has typed without seeing it."""
+    """Record what the user has typed without seeing it, or has given as a no_log argument."""
     _answers.update(text for text in spellings(answer) if len(text) >= MIN_LINE_LENGTH)
 
 

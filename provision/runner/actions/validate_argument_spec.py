@@ -14,6 +14,7 @@ from typing import Any
 from provision.agent import conversion
 from provision.agent.spec import ArgumentError, Param, Spec
 from provision.errors import nearest
+from provision.runner import private_values
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
 
@@ -33,7 +34,10 @@ def run(context: TaskContext) -> Result:
     }
     values = {name: context.scope[name] for name in options if name in context.scope}
     values.update(args["provided_arguments"] or {})
-    context.censor.add_secrets(secrets(options, values))
+    secret_values = secrets(options, values)
+    context.censor.add_secrets(secret_values)
+    for value in secret_values:
+        private_values.add_answer(value)
     errors = find_errors(options, values)
     if errors and not context.run.options.as_ansible and is_tolerated(errors):
         result["warnings"] = [f"Ansible refuses this: {error}" for error in errors]

@@ -48,6 +48,14 @@ def play(capfd):
     return play
 
 
+def test_the_setting_hides_a_no_log_argument_in_later_tasks(play, monkeypatch):
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
+    validation = {"validate_argument_spec": {"argument_spec": {"key": {"no_log": True}}}}
+    output = play([validation, *PRINTING], options=["-ekey=an-argument-of-a-role"], vars={})
+    assert "the key is ********" in output
+    assert "an-argument-of-a-role" not in output
+
+
 @pytest.mark.parametrize("source", ["environment", "project", "init"])
 def test_the_setting_hides_a_vaults_value_everywhere_but_in_files(play, monkeypatch, source):
     if source == "environment":
