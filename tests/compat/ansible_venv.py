@@ -35,7 +35,15 @@ REQUIREMENTS = (
     "py-consul",
 )
 NEWEST = HERE.with_name(".venv-ansible-newest")
-NEWEST_REQUIREMENTS = ("ansible-core>=2.22", "passlib", "jmespath", "netaddr")
+NEWEST_REQUIREMENTS = (
+    "ansible-core>=2.22",
+    "passlib",
+    "jmespath",
+    "netaddr",
+    # Integration targets install this with pip, and their sandbox has no network.
+    "pexpect==4.9.0",
+    "pip",
+)
 """It needs Python 3.13. It has provision's dependencies too, and uses the oldest's collections."""
 FOR_COLLECTION = HERE.with_name(".venv-ansible-collection")
 

@@ -2,6 +2,7 @@
 
 A difference in wording ends a target, and can hide a later difference in behavior. Each assertion
 that fails is printed after the word DIFFERS, to the descriptor 9 if the target's script has one.
+Secrets get the placeholder of ansible-core.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from contextlib import suppress
 
 from provision.cli import main
 from provision.errors import ProvisionError
+from provision.runner import censor, run_secrets
 from provision.runner.actions import assert_
 
 _strict = assert_.run
@@ -39,4 +41,5 @@ def _run(context):
 
 if __name__ == "__main__":
     assert_.ACTION = assert_.ACTION._replace(run=_run)
+    censor.HIDDEN = run_secrets.HIDDEN = "$REDACTED$"
     main()

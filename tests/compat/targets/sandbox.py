@@ -33,6 +33,7 @@ for folder; do
 done
 mkdir -p root/ansible-core/{bin,home,output}
 sed -i "s|:$HOME:|:/ansible-core/home:|" root/etc/passwd
+chmod a+x "root$HOME"  # Python may be there, and some targets become another user.
 cp -r "$tests" root/ansible-core/test; cp "$script" root/ansible-core/run
 ip link set lo up
 exec chroot root bash /ansible-core/run

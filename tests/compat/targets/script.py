@@ -31,15 +31,20 @@ _ENVIRONMENT = {
     "ANSIBLE_LIBRARY": "/dev/null",
     "ANSIBLE_PYTHON_INTERPRETER": "/set/ansible_python_interpreter/in/inventory",
     "ANSIBLE_RETRY_FILES_ENABLED": "false",
+    "PROVISION_HIDE_SECRETS": "1",
 }
-"""The variables that `ansible-test integration` sets for every target."""
+"""The variables that `ansible-test integration` sets, and the setting that 2.22 has built in."""
 
 _WITHOUT_ERREXIT = """\
 exec 9>&2; errexit=+e
 set() { builtin set $errexit "$@"; [[ $- = *e* ]] && errexit=-e || errexit=+e; builtin set +e; }
 trap '[ $errexit$BASH_SUBSHELL != -e0 ] || echo "DIFFERS ${BASH_SOURCE##*/}:$LINENO" >&9' ERR
+exit() {
+    [ "${1:-0}" != 0 ] || builtin exit 0
+    echo "DIFFERS ${BASH_SOURCE[1]##*/}:$BASH_LINENO" >&9
+}
 """
-"""Report each command at which `set -e` would end the script, and go on."""
+"""Report each command at which `set -e` or `exit` would end the script, and go on."""
 
 
 @dataclass(frozen=True)
