@@ -16,6 +16,7 @@ from provision.installed_ansible import installed_ansible
 from provision.inventory.vault import Vault
 from provision.playbook import collections
 from provision.runner import private_values
+from provision.templating.values import USED_PASSWORDS
 from tests.examples import register_profiles
 from tests.interruption import RUN
 
@@ -82,6 +83,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     urllib.request.install_opener(None)
     # A run hides what its process has decrypted or asked for, also in an earlier test.
     Vault.plaintexts.clear()
+    USED_PASSWORDS.clear()
     private_values._answers.clear()
     # An earlier test may have found an Ansible on its own PATH.
     if installed_ansible.cache_info().currsize and installed_ansible() != _USUAL_ANSIBLE:

@@ -8,6 +8,9 @@ from provision.located import OMIT as OMIT
 from provision.located import LocatedStr, VaultText, is_trusted
 from provision.located import Omit as Omit
 
+USED_PASSWORDS: set[str] = set()
+"""The passwords that lookups have returned and that filters have received. A run can hide them."""
+
 
 class FallbackTemplate(LocatedStr):
     """A template that has the value of ``fallback`` if its own result is ``omit``."""

@@ -11,6 +11,7 @@ from provision.inventory.vault import Vault, is_encrypted
 from provision.located import Ciphertext
 from provision.templating.crypt import hash_password
 from provision.templating.undefined import Undecryptable, Undefined, takes_undefined
+from provision.templating.values import USED_PASSWORDS
 
 # Use Ansible's namespace, so that both tools generate the same UUIDs.
 _NAMESPACE = "361E6D51-FAEC-444A-9079-341386DA8E2E"
@@ -78,6 +79,7 @@ def vault(
 
     With ``wrap_object``, ``to_yaml`` writes the result as a ``!vault`` value.
     """
+    USED_PASSWORDS.add(str(secret))
     text = Vault({vault_id: secret}).encrypt(str(data), salt=str(salt).encode() if salt else None)
     return Ciphertext(text, unsafe=True) if wrap_object else text
 
@@ -91,6 +93,7 @@ def unvault(vaulted: Any, secret: Any, **_: Any) -> Any:
         return secret
     if not isinstance(vaulted, str) or not is_encrypted(vaulted):
         return vaulted
+    USED_PASSWORDS.add(str(secret))
     try:
         return Vault({"default": secret}).decrypt(vaulted)
     except DataError as error:

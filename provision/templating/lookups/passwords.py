@@ -18,6 +18,7 @@ from provision.errors import TemplateError, did_you_mean
 from provision.templating.crypt import hash_password, salt_length
 from provision.templating.lazy import finalize
 from provision.templating.lookups.base import Lookup, Request
+from provision.templating.values import USED_PASSWORDS
 
 _DEFAULT_CHARS = ("ascii_letters", "digits", ".,:-_")
 _OPTIONS = {"length": 20, "chars": _DEFAULT_CHARS, "encrypt": None, "seed": None, "ident": None}
@@ -37,6 +38,7 @@ def password(request: Request) -> list[Any]:
         options = request.take(**{**_OPTIONS, **options})
         file = Path(request.scope.get("playbook_dir", ""), Path(path).expanduser())
         passwords.append(_password(file, options, request.scope.templar.is_rehearsal))
+    USED_PASSWORDS.update(passwords)
     return passwords
 
 

@@ -56,6 +56,19 @@ def test_the_setting_hides_a_no_log_argument_in_later_tasks(play, monkeypatch):
     assert "an-argument-of-a-role" not in output
 
 
+@pytest.mark.parametrize(
+    "use", ["lookup('password', 'stored')", "'text' | vault(lookup('file', 'stored'))"]
+)
+def test_the_setting_hides_the_passwords_of_lookups_and_filters(play, monkeypatch, use):
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
+    stored = f"stored-for-{use[1:5]}"
+    Path("stored").write_text(f"{stored}\n")
+    first = {"set_fact": {"used": f"{{{{ {use} }}}}"}}
+    output = play([first, *PRINTING], vars={"key": "{{ lookup('file', 'stored') }}"})
+    assert "the key is ********" in output
+    assert stored not in output
+
+
 @pytest.mark.parametrize("source", ["environment", "project", "init"])
 def test_the_setting_hides_a_vaults_value_everywhere_but_in_files(play, monkeypatch, source):
     if source == "environment":
