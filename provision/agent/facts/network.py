@@ -56,6 +56,8 @@ def _interface(name: str) -> Dict[str, Any]:
         facts["speed"] = int(speed)
     if facts["type"] == "bridge":
         facts["interfaces"] = sorted(os.listdir(path + "/brif"))
+        facts["id"] = sources.read_text(path + "/bridge/bridge_id")
+        facts["stp"] = sources.read_text(path + "/bridge/stp_state") == "1"
     return facts
 
 

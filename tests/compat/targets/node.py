@@ -36,6 +36,7 @@ _PACKAGES = (
 _PREPARE = f"""\
 apt-get update -qq
 DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends {_PACKAGES}
+rm -f /var/lib/man-db/auto-update
 chmod 755 /root
 "$1" -m ensurepip --default-pip
 printf '[global]\\ncert = /etc/pip.crt\\n' >/etc/pip.conf

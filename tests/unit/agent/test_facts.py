@@ -223,3 +223,19 @@ def test_the_name_of_a_vlan_keeps_its_dot(tmp_path: Path, monkeypatch: pytest.Mo
     (tmp_path / "eth0.100").mkdir()
     monkeypatch.setattr(network, "SYS_CLASS_NET", str(tmp_path))
     assert "eth0.100" in network.collect()
+
+
+def test_a_bridge_has_its_ports_its_id_and_its_spanning_tree(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "br9/brif/port1").mkdir(parents=True)
+    (tmp_path / "br9/bridge").mkdir()
+    (tmp_path / "br9/bridge/bridge_id").write_text("8000.020000000001\n")
+    (tmp_path / "br9/bridge/stp_state").write_text("1\n")
+    monkeypatch.setattr(network, "SYS_CLASS_NET", str(tmp_path))
+    facts = network.collect()["br9"]
+    assert (facts["interfaces"], facts["id"], facts["stp"]) == (
+        ["port1"],
+        "8000.020000000001",
+        True,
+    )
