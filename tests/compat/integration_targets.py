@@ -70,10 +70,11 @@ def run(tests: Path, mode: Mode, machine: node.Node, name: str) -> str:
     """Run a target, and return the place at which it fails; "" if it passes."""
     suffix = ".ansible" if mode.by_ansible else ".continued" if mode.continues else ""
     log = LOGS / f"{name}{suffix}.log"
+    commands = script.write(tests, name, mode, host_variables=node.host_variables(tests, name))
     run_script = machine.run if source.needs_node(tests, name) else sandbox.run
     try:
         with log.open("w", encoding="utf-8") as output:
-            status = run_script(tests, script.write(tests, name, mode), output, LIMIT)
+            status = run_script(tests, commands, output, LIMIT)
     except subprocess.TimeoutExpired:
         return f"the limit of {LIMIT:.0f} s"
     return listing.place(log.read_text(errors="replace"), name) if status else ""

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from tests.compat import ansible_venv
+from tests.compat.targets import source
 from tests.compat.targets.sandbox import CHECKOUT
 from tests.compat.targets.script import HOME
 
@@ -135,6 +136,15 @@ class Node:
     def _provision(self, *arguments: str) -> None:
         command = [sys.executable, "-m", "provision", *arguments, "--cluster", self._cluster]
         _check(command, cwd=self._folder, input=b"")
+
+
+def host_variables(tests: Path, name: str) -> str:
+    """Return the variables of ``testhost`` if a target has to reach it over SSH, or else ""."""
+    aliases = source.aliases(tests, name).split()
+    if "needs/ssh" not in aliases or "context/controller" in aliases:
+        return ""
+    python = ansible_venv.program("python", newest=True)
+    return f"ansible_host=localhost ansible_pipelining=yes ansible_python_interpreter={python}"
 
 
 @contextmanager
