@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
+from provision import grouping
 from provision.errors import EXIT_ABORTED, UsageError
 from provision.installed_ansible import untested_warning
 from provision.inventory import Inventory
@@ -85,7 +86,7 @@ def run(
     aborted = False
     try:
         for playbook in playbooks:
-            if not _run_playbook(state, playbook):
+            if not _may_start(state, playbook) or not _run_playbook(state, playbook):
                 break
         if state.start_at is not None:
             raise UsageError(
@@ -111,6 +112,20 @@ def run(
     )
     state.publish(finished)
     return finished
+
+
+def _may_start(run: RunState, playbook: Playbook) -> bool:
+    """Return whether a playbook starts. ansible-playbook starts none after a host has failed."""
+    lost_hosts = sorted(run.failed | run.unreachable)
+    if not lost_hosts:
+        return True
+    if run.options.as_ansible:
+        return False
+    run.warn(
+        f"{playbook.path.name} runs on the other hosts, although an earlier playbook failed on "
+        f"{grouping.names(lost_hosts)}"
+    )
+    return True
 
 
 def _run_playbook(run: RunState, playbook: Playbook) -> bool:

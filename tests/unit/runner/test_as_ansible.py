@@ -99,3 +99,24 @@ def test_apt_fetches_missing_lists_only_if_ansible_would(monkeypatch, as_ansible
     monkeypatch.setattr(aptget, "update", lambda task, **options: updates.append(task))
     aptget.need_lists(ModuleTask({"lock_timeout": 1}, as_ansible=as_ansible))
     assert len(updates) == fetches
+
+
+@pytest.mark.parametrize(
+    ("switch", "failing", "starts", "warns"),
+    [("", "one", True, True), ("1", "one", False, False), ("1", "neither", True, False)],
+)
+def test_a_failed_host_keeps_the_next_playbook_from_starting(
+    tmp_path, switch, failing, starts, warns
+):
+    tasks = {
+        "first.yml": f"{{fail: , when: inventory_hostname == '{failing}'}}",
+        "second.yml": "debug: {msg: second has started}",
+    }
+    for name, task in tasks.items():
+        (tmp_path / name).write_text(f"- hosts: all\n  gather_facts: false\n  tasks:\n  - {task}")
+    env = {**os.environ, "PROVISION_AS_ANSIBLE": switch}
+    arguments = ["play", "-i", "one,two", "-c", "local", *tasks]
+    result = forked.run(arguments, cwd=tmp_path, env=env, timeout=100, merge_output=True)
+    assert result.returncode == (2 if failing == "one" else 0), result.stdout
+    assert ("second has started" in result.stdout) == starts
+    assert ("an earlier playbook failed on one" in result.stdout) == warns
