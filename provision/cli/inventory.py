@@ -268,7 +268,7 @@ def _play_variables(play: Play, vault: Vault | None) -> Iterator[Level]:
         for name in [choices] if isinstance(choices, str) else choices:
             path = play.file.parent / name
             if not is_template(name) and path.is_file():
-                yield f"{title}: vars_files {name}", load_variables(path, vault)
+                yield f"{title}: vars_files {name}", load_variables(path, vault, may_be_list=True)
                 break
     for role in play.roles:
         yield f"role {role.name}: vars", role.vars

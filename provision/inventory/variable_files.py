@@ -17,8 +17,13 @@ EXTRA_VARS_FILES: set[str] = set()
 """The files of ``-e @FILE``. They often hold secrets, so no cache stores their text."""
 
 
-def load_variables(path: Path, vault: Vault | None = None) -> dict[str, Any]:
+def load_variables(
+    path: Path, vault: Vault | None = None, *, may_be_list: bool = False
+) -> dict[str, Any]:
     """Return the variables in a YAML or JSON file, which can be encrypted.
+
+    Parameters:
+        may_be_list: also accept a list of mappings, as ``vars_files`` does. Later ones win.
 
     Raises:
         DataError: the file cannot be read or decrypted, or is not a mapping.
@@ -26,6 +31,8 @@ def load_variables(path: Path, vault: Vault | None = None) -> dict[str, Any]:
     data = read_yaml(path, vault)
     if data is None:
         return {}
+    if may_be_list and isinstance(data, list) and all(isinstance(part, dict) for part in data):
+        data = {name: value for part in data for name, value in part.items()}
     if not isinstance(data, dict):
         raise DataError(
             f"a variable file must be a mapping of names to values, not a {type_name(data)}",

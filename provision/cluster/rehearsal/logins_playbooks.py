@@ -128,7 +128,7 @@ def _with_files(reader: LoginReader, play: _Play, host: str) -> dict[str, Any]:
         files = (find_vars_file(str(name), play.folder) for name in names or ())
         if file := next(filter(None, files), None):
             with suppress(ProvisionError):
-                variables |= load_variables(file, reader.inventory.vault)
+                variables |= load_variables(file, reader.inventory.vault, may_be_list=True)
     return variables
 
 

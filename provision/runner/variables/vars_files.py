@@ -92,12 +92,12 @@ class VarsFiles:
         try:
             content = read(path, None, False, None)
         except TaskFailed:
-            return known.variables if known else load_variables(path, self._templar.vault)
+            return known.variables if known else self._parse(path)
         if known is not None and known.content == content:
             return known.variables
         variables: Mapping[str, Any]
         try:
-            variables = load_variables(path, self._templar.vault)
+            variables = self._parse(path)
         except DataError as error:  # Another host's task may be writing it.
             if known is None:
                 raise
@@ -105,6 +105,9 @@ class VarsFiles:
             variables = known.variables
         self._files[path] = _File(content, variables)
         return variables
+
+    def _parse(self, path: Path) -> Mapping[str, Any]:
+        return load_variables(path, self._templar.vault, may_be_list=True)
 
     def are_missing(self, host: str) -> bool:
         """Return whether a file is missing, which a task may still create."""
