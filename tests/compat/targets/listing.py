@@ -18,6 +18,8 @@ KINDS = {
 }
 
 _COMMAND = re.compile(r"^\++ ([\w.-]+:\d+): ", re.MULTILINE)
+_TRAP = re.compile(r"^\++ [\w.-]*:1: ", re.MULTILINE)
+"""Bash counts the command of a trap as line 1."""
 _FAILED_TASK = re.compile(r"^(?:\[ERROR\]|error): .*\n(?:.*\n){0,3}?Origin: (\S+?:\d+)", re.M)
 _TARGETS = "/targets/"
 
@@ -39,14 +41,9 @@ def read(file: Path) -> dict[str, Entry]:
 
 def place(log: str, name: str) -> str:
     """Return the last failed task after the script's last playbook, or else its last command."""
-    traced = [match for match in _COMMAND.finditer(log) if not _is_cleanup(log, match)]
+    log = _TRAP.split(log, maxsplit=1)[0]
+    traced = list(_COMMAND.finditer(log))
     since = traced[-1].end() if traced else 0
     if origins := _FAILED_TASK.findall(log, since):
-        return origins[-1].rpartition(_TARGETS)[2].removeprefix(f"{name}/")
+        return origins[-1].rpartition(_TARGETS)[2].rpartition("../")[2].removeprefix(f"{name}/")
     return traced[-1][1] if traced else "the start"
-
-
-def _is_cleanup(log: str, command: re.Match[str]) -> bool:
-    """Return whether a command belongs to a trap, or only ends the script."""
-    is_trap = command[1].endswith(":1")
-    return is_trap or log.startswith(("rm ", "exit", "cleanup"), command.end())

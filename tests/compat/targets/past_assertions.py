@@ -36,7 +36,7 @@ def _run(context):
                 _report(f"{task.at}: {condition}")
         except ProvisionError as error:
             _report(f"{task.at}: {condition}: {error}")
-    return {"changed": False, "msg": "All assertions passed"}
+    return {"changed": False, "msg": context.args["success_msg"] or "All assertions passed"}
 
 
 if __name__ == "__main__":

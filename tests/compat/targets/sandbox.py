@@ -36,7 +36,8 @@ sed -i "s|:$HOME:|:/ansible-core/home:|" root/etc/passwd
 chmod a+x "root$HOME"  # Python may be there, and some targets become another user.
 cp -r "$tests" root/ansible-core/test; cp "$script" root/ansible-core/run
 ip link set lo up
-exec chroot root bash /ansible-core/run
+set -o pipefail  # Through a pipe, `tee /dev/stderr` cannot truncate the log.
+chroot root bash /ansible-core/run 2>&1 | cat
 """
 
 
