@@ -244,3 +244,19 @@ def test_an_ansible_for_a_newer_python_is_named_and_the_run_goes_on(tmp_path: Pa
     output = result.stdout + result.stderr
     assert result.returncode == 0, output
     assert output.count("cannot load plugins") == (sys.version_info < (3, 12)), output
+
+
+def test_an_action_plugin_of_another_user_keeps_no_files_in_the_home_of_the_login(tmp_path, play):
+    sudo = tmp_path / "sudo"
+    sudo.write_text('#!/bin/sh\nuntil [ "$1" = -- ]; do shift; done; shift; exec "$@"\n')
+    sudo.chmod(0o755)
+    (tmp_path / "action_plugins").mkdir()
+    (tmp_path / "action_plugins/scratch.py").write_text(
+        "from ansible.plugins.action import ActionBase\n"
+        "class ActionModule(ActionBase):\n"
+        "    def run(self, tmp=None, task_vars=None):\n"
+        "        return {'folder': self._make_tmp_path()}\n"
+    )
+    task = f"[{{scratch: {{}}, become: true, become_user: nobody, become_exe: {sudo}}}]"
+    process = play(tmp_path, task, "-i", "web1,", "-v")
+    assert '"folder": "/var/tmp/ansible-tmp-' in process.stdout, process.stdout + process.stderr
