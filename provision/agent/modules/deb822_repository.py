@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from typing import Any, Dict, List, Optional, Tuple
 
 from provision.agent.filesystem import files, permissions
@@ -93,7 +94,7 @@ _NAMES = {"uris": "URIs", "pdiffs": "PDiffs", "inrelease_path": "InRelease-Path"
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    slug = "".join(c if c.isalnum() or c in "-." else "-" for c in args["name"].lower())
+    slug = _slug(args["name"])
     dest = os.path.join(_SOURCES_FOLDER, slug + ".sources")
     existing_keys = [
         os.path.join(_KEYRINGS, slug + end)
@@ -108,8 +109,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     key_path, key, signed_by = _key(task, slug, existing_keys)
     text = _text(args, signed_by)
     before = files.read_bytes(dest) if os.path.exists(dest) else None
+    differs = before is None or _fields(before) != _fields(text.encode())
     result: Dict[str, Any] = {
-        "changed": before != text.encode(),
+        "changed": differs,
         "repo": text,
         "dest": dest,
         "key_filename": key_path,
@@ -121,13 +123,33 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         if not task.check:
             os.makedirs(_KEYRINGS, 0o755, exist_ok=True)
             files.replace(key_path, key, mode=0o644)
-    if before != text.encode():
+    if differs:
         if not task.check:
             files.existing_parent(task, dest)
             files.replace(dest, text.encode(), mode=permissions.new_mode(args, dest))
     elif permissions.apply(dest, args, task.check).changed:
         result["changed"] = True
     return result
+
+
+def _slug(name: str) -> str:
+    """Return the name of the files. Those that a release of Ansible has written keep theirs."""
+    own = "".join(c if c.isalnum() or c in "-." else "-" for c in name.lower())
+    letters = re.findall(r"[a-z0-9-]", "-".join(re.split(r"[\s_]+", name.lower())))
+    name_field = (b"x-repolib-name", name.encode().split())
+    for slug in (own, "".join(letters), name.replace(" ", "-")):
+        path = os.path.join(_SOURCES_FOLDER, slug + ".sources")
+        if "/" in slug or not os.path.isfile(path):
+            continue
+        if slug == own or name_field in _fields(files.read_bytes(path)):
+            return slug
+    return own
+
+
+def _fields(content: bytes) -> List[Tuple[bytes, List[bytes]]]:
+    """Return the fields of a file without their order and layout, in which Ansible differs."""
+    fields = [field.partition(b":") for field in re.split(rb"\n(?![ \t])", content.strip())]
+    return sorted((name.lower(), value.split()) for name, _, value in fields)
 
 
 def _has_content(path: str, content: bytes) -> bool:
