@@ -22,6 +22,7 @@ _ENVIRONMENT = {
     "OUTPUT_DIR": f"{HOME}/output",
     "INVENTORY_PATH": f"{_INTEGRATION}/inventory",
     "ANSIBLE_COLLECTIONS_PATH": f"{HOME}/test/support/integration/collections",
+    "ANSIBLE_CONFIG": f"{HOME}/bin/empty.cfg",
     "ANSIBLE_DEPRECATION_WARNINGS": "false",
     "ANSIBLE_FORCE_COLOR": "false",
     "ANSIBLE_FORCE_HANDLERS": "true",
@@ -79,6 +80,7 @@ def write(tests: Path, name: str, mode: Mode, *, host_variables: str = "") -> st
         environment["ANSIBLE_COLLECTIONS_PATH"] += f":{_INTEGRATION}/targets/{name}"
     lines = [f"cd {_INTEGRATION}", _file("inventory", f"[testgroup]\ntesthost {host_variables}")]
     lines.append(f"touch {HOME}/bin/virtualenv.sh")  # The sandbox discards what is installed.
+    lines.append(f"touch {_ENVIRONMENT['ANSIBLE_CONFIG']}")
     if not mode.by_ansible:
         lines.append(_file(f"{HOME}/bin/ansible-playbook", _wrapper(python, mode)))
         lines.append(f"chmod +x {HOME}/bin/ansible-playbook")
