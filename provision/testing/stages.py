@@ -74,6 +74,7 @@ class Trial:
         limit, user: the values of --limit and --user among the arguments.
         differences: gets a line for each way in which the test differs from a run on the servers.
         observer: looks at the machines of a rehearsal around the first run.
+        command: the command that the user has run, for the title of the report.
     """
 
     commands: Commands
@@ -98,6 +99,7 @@ class Trial:
     user: str | None = None
     differences: list[str] = field(default_factory=list)
     observer: Observer | None = None
+    command: str = "test"
 
     def isolating(self, variables: Mapping[str, str]) -> dict[str, str]:
         """Return the variables that keep Ansible's programs away from the data of real hosts.
@@ -261,7 +263,7 @@ def reporting(trial: Trial) -> Iterator[CommandRecord]:
             file.unlink()
     # Programs that the playbook or the tests start must not reach the user's selected cluster.
     os.environ["PROVISION_CLUSTER"] = trial.commands.store.name
-    title = f"provision test {trial.title}".strip()
+    title = f"provision {trial.command} {trial.title}".strip()
     with report.html(trial.reports / "test.html", title) as record:
         trial.commands.record_in(record)
         try:

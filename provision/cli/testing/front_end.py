@@ -167,6 +167,7 @@ def run_test(
             runner=runners.named(
                 runner, common, folder / stages.CODE_QUALITY, is_rehearsal=is_rehearsing
             ),
+            command="test" if rehearsed is None else "rehearse",
             title=" ".join(map(str, playbooks)),
             arguments=arguments,
             has_inventory=bool(playing.get("sources")),

@@ -142,6 +142,7 @@ def test_no_format_has_a_secret_of_either_revision(repository, tmp_path):
     for text in (output, *(report.read_text() for report in reports)):
         assert "-secret" not in text and "registered secret" not in text
     assert "+ workers = 6" in output
+    assert "provision rehearse site.yml" in (repository.folder / "reports/test.html").read_text()
     assert len(repository.changes()) == 5
 
 
