@@ -125,7 +125,7 @@ def from_yaml(value: Any) -> Any:
 def from_yaml_all(value: Any) -> Any:
     """Parse YAML with several documents. Return them as a list."""
     if not isinstance(value, str):
-        return value
+        return [] if value is None else value
     return _parse(plain_documents, value, "from_yaml_all")
 
 

@@ -75,6 +75,7 @@ RAW: dict[str, Any] = {
         ("{{ '{\"a\": 1}' | from_json }}", {"a": 1}),
         ("{{ 'a: [1, 2]' | from_yaml }}", {"a": [1, 2]}),
         ("{{ '---\na: 1\n---\nb: 2' | from_yaml_all | list }}", [{"a": 1}, {"b": 2}]),
+        ("{{ none | from_yaml_all | list }}", []),
         ("{{ 'abc' | b64encode }}", "YWJj"),
         ("{{ 'YWJj' | b64decode }}", "abc"),
         (
