@@ -62,7 +62,7 @@ class Censor:
         if not self.shows_diff:
             result = _without_diff(result)
         shown = dict(hide_values(result, self.secrets))
-        if self.always_shown:
+        if self.always_shown and not result.get("skipped"):  # That was for an earlier item.
             shown[ALWAYS_SHOWN] = True
         return shown
 
