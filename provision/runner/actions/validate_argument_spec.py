@@ -34,9 +34,11 @@ def run(context: TaskContext) -> Result:
     }
     values = {name: context.scope[name] for name in options if name in context.scope}
     values.update(args["provided_arguments"] or {})
-    secret_values = secrets(options, values)
+    aliases = [alias for option in options.values() for alias in option.get("aliases") or ()]
+    by_alias = {alias: context.scope[alias] for alias in aliases if alias in context.scope}
+    secret_values = secrets(options, {**by_alias, **values})
     context.censor.add_secrets(secret_values)
-    for value in secret_values:
+    for value in set(secret_values) - {"True", "False"}:
         private_values.add_answer(value)
     errors = find_errors(options, values)
     if errors and not context.run.options.as_ansible and is_tolerated(errors):
@@ -65,8 +67,16 @@ def is_tolerated(errors: list[str]) -> bool:
 
 
 def secrets(options: Options, values: Mapping[str, Any]) -> list[str]:
-    """Return the values of options with ``no_log``."""
-    return Spec("", "", params=tuple(_param(*entry) for entry in options.items())).secrets(values)
+    """Return the values of options with ``no_log``, and their defaults."""
+    spec = Spec("", "", params=tuple(_param(*entry) for entry in options.items()))
+    return spec.secrets(values) + spec.secrets(_defaults(options))
+
+
+def _defaults(options: Options) -> dict[str, Any]:
+    defaults = {}
+    for name, option in options.items():
+        defaults[name] = option.get("default") or _defaults(option.get("options") or {}) or None
+    return defaults
 
 
 def _param(name: str, option: Mapping[str, Any]) -> Param:

@@ -59,7 +59,7 @@ def _ask(entry: dict[str, Any]) -> Any:
         while read(f"confirm {question}") != answer:
             answer = read(question)
     if is_private:
-        private_values.add_answer(answer)
+        private_values.add_answer(answer or str(default or ""))
     return trust(answer) if answer else default
 
 

@@ -38,7 +38,6 @@ def password(request: Request) -> list[Any]:
         options = request.take(**{**_OPTIONS, **options})
         file = Path(request.scope.get("playbook_dir", ""), Path(path).expanduser())
         passwords.append(_password(file, options, request.scope.templar.is_rehearsal))
-    USED_PASSWORDS.update(passwords)
     return passwords
 
 
@@ -101,6 +100,7 @@ def _password(path: Path, options: dict[str, Any], is_rehearsal: bool) -> str:
             "would use too; delete the file after the rehearsal to give them a new one",
             path,
         )
+    USED_PASSWORDS.add(text)
     return hash_password(text, str(encrypt), salt, ident=ident) if encrypt else text
 
 

@@ -48,23 +48,36 @@ def play(capfd):
     return play
 
 
-def test_the_setting_hides_a_no_log_argument_in_later_tasks(play, monkeypatch):
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"key": {"no_log": True}},
+        {"token": {"no_log": True, "aliases": ["key"]}},
+        {"token": {"no_log": True, "default": "{{ key }}"}},
+    ],
+)
+def test_the_setting_hides_a_no_log_argument_in_later_tasks(play, monkeypatch, options):
     monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
-    validation = {"validate_argument_spec": {"argument_spec": {"key": {"no_log": True}}}}
+    validation = {"validate_argument_spec": {"argument_spec": options}}
     output = play([validation, *PRINTING], options=["-ekey=an-argument-of-a-role"], vars={})
     assert "the key is ********" in output
     assert "an-argument-of-a-role" not in output
 
 
 @pytest.mark.parametrize(
-    "use", ["lookup('password', 'stored')", "'text' | vault(lookup('file', 'stored'))"]
+    "use",
+    [
+        "lookup('password', 'stored')",
+        "lookup('password', 'stored encrypt=md5_crypt')",
+        "'text' | vault(lookup('file', 'stored'))",
+    ],
 )
 def test_the_setting_hides_the_passwords_of_lookups_and_filters(play, monkeypatch, use):
     monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
     stored = f"stored-for-{use[1:5]}"
     Path("stored").write_text(f"{stored}\n")
     first = {"set_fact": {"used": f"{{{{ {use} }}}}"}}
-    output = play([first, *PRINTING], vars={"key": "{{ lookup('file', 'stored') }}"})
+    output = play([first, *PRINTING], vars={"key": "{{ lookup('file', 'stored').split()[0] }}"})
     assert "the key is ********" in output
     assert stored not in output
 
@@ -114,6 +127,19 @@ def test_a_private_answer_is_hidden(play, monkeypatch, prompt):
         output = play([pause, *PRINTING], vars={"key": "{{ answer.user_input }}"})
     assert "the key is ********" in output
     assert SECRET not in output
+
+
+def test_the_default_of_a_private_prompt_is_hidden(play, monkeypatch):
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
+    monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
+    monkeypatch.setattr(getpass, "getpass", lambda question: "")
+    output = play(PRINTING[:1], vars_prompt=[{"name": "key", "default": "the-default-key"}])
+    assert "the key is ********" in output
+
+
+def test_a_skipped_item_of_debug_shows_only_its_label(play):
+    task = {"debug": None, "loop": "{{ [1, key] }}", "when": "item == 1"}
+    assert SECRET not in play([{**task, "loop_control": {"label": "user"}}])
 
 
 def test_a_rehearsal_hides_them_unless_told_otherwise():
