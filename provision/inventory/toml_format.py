@@ -11,6 +11,7 @@ from typing import Any
 from provision.errors import InventoryError, Location
 from provision.located import trust
 
+_KEYS = ("hosts", "vars", "children")
 _GROUP_TABLE = re.compile(r"^\s*\[[^\]]+\.(hosts|vars)\b", re.MULTILINE)
 
 
@@ -29,10 +30,16 @@ def parse_toml(text: str, file: str) -> dict[str, Any] | None:
         if _GROUP_TABLE.search(text):
             raise InventoryError(f"this is not valid TOML: {error}", at=at) from None
         return None
-    tables = [group for group in groups.values() if isinstance(group, dict)]
-    if len(tables) < len(groups) or not any(tables):
+    tables = {name: group for name, group in groups.items() if isinstance(group, dict)}
+    if not any(key in group for group in tables.values() for key in _KEYS):
         return None
-    for group in tables:
+    for name, group in tables.items():
+        if isinstance(group.get("hosts"), list):
+            raise InventoryError(
+                f"'hosts' of the group '{name}' must be a table, not a list",
+                at=at,
+                hint=f"write a table [{name}.hosts.NAME] for each host",
+            )
         if isinstance(group.get("children"), list):
             group["children"] = dict.fromkeys(map(str, group["children"]))
-    return dict(trust(groups, at))
+    return dict(trust(tables, at))  # As in Ansible, other keys, such as a title, are no groups.

@@ -299,6 +299,7 @@ def test_variables_beside_the_sources_of_a_folder_are_skipped_as_in_ansible(tmp_
 
 def test_a_toml_inventory_has_groups_children_and_variables(tmp_path: Path) -> None:
     text = """
+        title = "shop"
         [all.vars]
         greeting = "hello {{ inventory_hostname }}"
         [shop]
