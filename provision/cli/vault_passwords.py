@@ -121,6 +121,8 @@ def password_from(source: str, kind: str, name: str = _DEFAULT_ID) -> str:
     Raises:
         UsageError: the file cannot be read, the script fails, or the password is empty.
     """
+    if source == "-" and kind in ("become", "connection") and not Path(source).exists():
+        source = "/dev/stdin"
     try:
         path = Path(source).expanduser()
         is_missing = path.is_dir() or not path.exists()

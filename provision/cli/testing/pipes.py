@@ -16,12 +16,13 @@ from pathlib import Path
 
 from provision import text_files
 
+_PASSWORD_OPTION = re.compile(r"--(become|conn|connection)-pass(word)?-file")
 _DESCRIPTOR = re.compile(r"(^(?:-\w)?|[=@])(/dev/stdin|/(?:dev|proc/self)/fd/(\d+))$")
 
 
 def contents(words: Sequence[str]) -> list[bytes]:
     """Return the content of each pipe that the words name."""
-    return [content for content in map(_content, words) if content is not None]
+    return [content for content in map(_content, _without_dashes(words)) if content is not None]
 
 
 @contextmanager
@@ -29,7 +30,7 @@ def copied(words: Sequence[str]) -> Iterator[tuple[list[str], list[int]]]:
     """Yield the words with copies in place of pipes, and the descriptors that a child needs."""
     with ExitStack() as stack:
         new_words, descriptors = [], []
-        for word in words:
+        for word in _without_dashes(words):
             content = _content(word)
             if content is None:
                 new_words.append(word)
@@ -40,6 +41,14 @@ def copied(words: Sequence[str]) -> Iterator[tuple[list[str], list[int]]]:
             descriptors.append(readable)
             new_words.append(_DESCRIPTOR.sub(rf"\1/dev/fd/{readable}", word))
         yield new_words, descriptors
+
+
+def _without_dashes(words: Sequence[str]) -> Iterator[str]:
+    """Yield the words, with /dev/stdin for a password file that is given as a dash."""
+    for earlier, word in zip(["", *words], words, strict=False):
+        option = earlier if word == "-" else word.removesuffix("=-")
+        is_dash = word.endswith("-") and _PASSWORD_OPTION.fullmatch(option)
+        yield f"{word[:-1]}/dev/stdin" if is_dash else word
 
 
 def _fill(descriptor: int, content: bytes) -> None:

@@ -36,3 +36,15 @@ def test_outputs_and_other_words_stay(ends):
     words = ["--junit", f"/dev/fd/{ends[1].fileno()}", "/dev/fd/9999", "a/dev/stdin", "/dev/fd/1"]
     with pipes.copied(words) as (arguments, descriptors):
         assert (arguments, descriptors) == (words, [])
+
+
+@pytest.mark.parametrize("words", [["--become-password-file", "-"], ["--conn-pass-file=-"]])
+def test_a_dash_for_a_password_file_is_standard_input_also_in_a_child(words):
+    script = """
+import sys
+from provision.cli.testing import pipes
+from provision.cli.vault_passwords import password_from
+print(password_from("-", "become"), pipes.contents(sys.argv[1:]))
+"""
+    output = subprocess.check_output([sys.executable, "-c", script, *words], input=b"secret")
+    assert output == b"secret [b'secret']\n"
