@@ -65,6 +65,7 @@ class Progress:
     def __init__(self) -> None:
         self._hosts: dict[str, UnderWay] = {}
         self._active: dict[str, None] = {}
+        self._pause_id: int | None = None
 
     def follow(self, event: Event) -> None:
         match event:
@@ -72,6 +73,8 @@ class Progress:
                 self._hosts = {}
                 self._active = dict.fromkeys(event.hosts)
             case events.TaskStarted():
+                if event.module == "pause":
+                    self._pause_id = event.task_id
                 for host in event.hosts or self._active:
                     if host not in self._hosts:
                         self._hosts[host] = UnderWay(host, event.task_id, event.path, event.at)
@@ -105,6 +108,9 @@ class Progress:
             self._active.pop(event.host, None)
 
     def under_way(self) -> list[UnderWay]:
-        """Return the running tasks in the order in which they began."""
+        """Return the running tasks in the order in which they began.
+
+        A `pause` that reports no duration asks a question, which nothing may overwrite.
+        """
         snapshot: Mapping[str, UnderWay] = self._hosts.copy()
-        return list(snapshot.values())
+        return [task for task in snapshot.values() if task.output or task.task_id != self._pause_id]

@@ -25,8 +25,10 @@ def run(context: TaskContext) -> Result:
         message = f"Paused for {_duration(args, time.monotonic() - started)}"
     elif sys.stdin.isatty():
         prompt = args["prompt"] or "Press enter to continue, Ctrl+C to interrupt"
-        user_input = input(prompt + ": ") if args["echo"] else getpass.getpass(prompt + ": ")
-        if not args["echo"]:
+        if args["echo"]:
+            user_input = input(f"{prompt}: ")
+        else:
+            user_input = getpass.getpass(f"{prompt} (output is hidden): ")
             private_values.add_answer(user_input)
         message = "Paused until the user continued"
     else:

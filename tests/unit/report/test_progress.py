@@ -27,6 +27,14 @@ def started(*task_hosts: str) -> Progress:
     return progress
 
 
+def test_a_pause_is_listed_only_if_it_asks_no_question() -> None:
+    progress = Progress()
+    progress.follow(TaskStarted(task_id=1, path="wait", module="pause", hosts=("a",)))
+    assert hosts(progress) == []
+    progress.follow(Output(task_id=1, host="a", text="pausing for 9 s"))
+    assert hosts(progress) == ["a"]
+
+
 def test_a_host_is_listed_until_it_finishes() -> None:
     progress = started()
     assert hosts(progress) == ["a", "b"]
