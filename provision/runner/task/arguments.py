@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from provision.agent.spec import ArgumentError, Spec
@@ -114,7 +114,8 @@ def _validate(task: Task, spec: Spec, given: dict[str, Any], play: PlayState) ->
         hint = reference.hint_for(spec, error, catalog)
         # Ansible's module would have run the task, so no condition may take this for its result.
         is_own_limit = error.param in dict(spec.refused)
-        kind = TaskFailed if is_own_limit else ArgumentsRefused
+        is_final = is_own_limit or _is_refused_by_action(spec, arguments)
+        kind = TaskFailed if is_final else ArgumentsRefused
         raise kind(message, at=at or task.at, hint=hint) from None
     if play.run.options.as_ansible and reference.is_stricter(spec, validated):
         other = reference.find(spec, catalog)
@@ -163,3 +164,11 @@ def environment_of(
             message = "could not parse environment value, skipping: it must be a mapping"
             warn(message, location_of(entry))
     return environment
+
+
+def _is_refused_by_action(spec: Spec, arguments: Mapping[str, Any]) -> bool:
+    """Return whether Ansible refuses these arguments before it has a result for ``failed_when``."""
+    if spec.name not in ("assemble", "template", "unarchive"):
+        return False
+    lacks_path = arguments.get("src") is None or arguments.get("dest") is None
+    return lacks_path or (spec.name == "template" and "state" in arguments)
