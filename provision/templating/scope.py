@@ -80,6 +80,7 @@ class Scope(Mapping[str, Any]):
         search: folders for relative paths in lookups and includes.
         at: the location for errors in values without a location.
         implied: returns what expressions get for a name that no variable has, or ``missing``.
+        action: the module of the task that has these variables, if there is one.
     """
 
     def __init__(
@@ -90,8 +91,10 @@ class Scope(Mapping[str, Any]):
         search: Sequence[Path] = (),
         at: Location | None = None,
         implied: Implied | None = None,
+        action: str = "",
     ) -> None:
         self.templar = templar
+        self.action = action
         self.implied = implied
         self.parent = parent
         self.search = tuple(search)
@@ -110,12 +113,14 @@ class Scope(Mapping[str, Any]):
     ) -> Scope:
         """Return a scope with more variables on top of this one, which stays unchanged."""
         search = self.search if search is None else search
-        return Scope(self.templar, extra, self, search, at or self.at, self.implied)
+        return Scope(self.templar, extra, self, search, at or self.at, self.implied, self.action)
 
     def fresh(self) -> Scope:
         """Return a copy with nothing rendered yet, so that changes to its values stay separate."""
         parent = self.parent and self.parent.fresh()
-        return Scope(self.templar, self._raw, parent, self.search, self.at, self.implied)
+        return Scope(
+            self.templar, self._raw, parent, self.search, self.at, self.implied, self.action
+        )
 
     def __getitem__(self, key: str) -> Any:
         """Return the value of a variable as plain data.

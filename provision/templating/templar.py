@@ -89,15 +89,16 @@ class Templar:
         search: Sequence[Path] = (),
         at: Location | None = None,
         implied: Implied | None = None,
+        action: str = "",
     ) -> Scope:
         """Return a view of raw variables with their templates rendered.
 
         Parameters:
             search: folders for relative paths in lookups and includes, nearest first.
             at: the location for errors in values without a location.
-            implied: see ``Scope``.
+            implied, action: see ``Scope``.
         """
-        return Scope(self, raw, search=search, at=at, implied=implied)
+        return Scope(self, raw, search=search, at=at, implied=implied, action=action)
 
     def render(self, value: Any, scope: Scope, *, at: Location | None = None) -> Any:
         """Render every template in a value and return plain data.

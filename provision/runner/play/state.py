@@ -168,9 +168,8 @@ class PlayState:
         templar, search = self.run.templar, self.search(task)
         if task is None:
             return templar.scope(layers, search=search, at=self.play.at)
-        return templar.scope(
-            layers, search=search, at=task.at, implied=partial(self._implied, task)
-        )
+        implied = partial(self._implied, task)
+        return templar.scope(layers, search=search, at=task.at, implied=implied, action=task.action)
 
     def search(self, task: Task | None) -> tuple[Path, ...]:
         """Return the folders that contain a task's files, nearest first."""

@@ -61,8 +61,9 @@ def _values(task: Task, loop: Loop, scope: Scope, templar: Templar) -> Sequence[
     options = {}
     if loop.lookup == "first_found":
         values = _defined_terms(loop.items, scope)
-        folder = next((kind for kind in ("template", "var") if kind in task.action), "file")
-        options = {"folder": f"{folder}s"}
+        from provision.templating.lookups.files import subfolder_for  # few tasks need it
+
+        options = {"folder": subfolder_for(task.action)}
     else:
         values = templar.render(loop.items, scope, at=task.at)
     if loop.lookup is not None:

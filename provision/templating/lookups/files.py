@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import io
 import re
+from collections.abc import Callable
 from glob import glob
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -85,7 +86,7 @@ def first_found(request: Request) -> list[Any]:
     options = request.take(files=[], paths=[], skip=False, folder=".")
     skip = options["skip"]
     names: list[tuple[str, list[str]]] = []
-    for term in flatten(request.terms, levels=1):
+    for term in flatten(request.terms):
         if isinstance(term, Undefined):
             continue
         if isinstance(term, dict):
@@ -102,29 +103,31 @@ def first_found(request: Request) -> list[Any]:
             names.extend((name, _split(options["paths"])) for name in parts if name)
     names.extend((name, _split(options["paths"])) for name in _split(options["files"]))
     candidates = [str(Path(path, name)) for name, paths in names for path in paths or [""]]
-    if file := _first_file(request, candidates, options["folder"]):
+    if file := _first(request, candidates, options["folder"], Path.is_file):
         return [file]
     if skip:
         return []
-    # Since ansible-core 2.22, the task's module selects a subfolder. Only an error becomes a file
-    # here, so that a playbook for an earlier release keeps its result.
-    if request.is_strict and options["folder"] == ".":
-        in_subfolders = {_first_file(request, candidates, folder) for folder in _SUBFOLDERS} - {""}
-        if len(in_subfolders) == 1:
-            return list(in_subfolders)
+    # Ansible also finds folders, and since 2.22 always searches the subfolder for the task's
+    # module. That comes last and replaces only an error, so that no playbook gets another file.
+    subfolder = subfolder_for(request.scope.action)
+    if request.is_strict and (path := _first(request, candidates, subfolder, Path.exists)):
+        return [path]
     names_text = ", ".join(name for name, _ in names)
     raise TemplateError(
         f"none of these files exists: {names_text}", hint="create one of them, or set skip=True"
     )
 
 
-_SUBFOLDERS = ("files", "templates", "vars")
+def subfolder_for(action: str) -> str:
+    """Return the folder in which ``first_found`` searches for a task with this module."""
+    kind = next((kind for kind in ("template", "var") if kind in action), "file")
+    return f"{kind}s"
 
 
-def _first_file(request: Request, names: list[str], folder: str) -> str:
+def _first(request: Request, names: list[str], folder: str, fits: Callable[[Path], bool]) -> str:
     for name in names:
         for location in request.places(name, folder):
-            if location.is_file():
+            if fits(location):
                 return str(location.absolute())
     return ""
 

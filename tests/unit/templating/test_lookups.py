@@ -98,5 +98,9 @@ def test_first_found_searches_a_roles_subfolders_only_instead_of_failing(tmp_pat
     assert lookup("first_found", "only,fallback") == str(tmp_path / "fallback")
     assert lookup("first_found", "only", "skip=true") == []
     assert lookup("first_found", "only", "errors='ignore'") is None
-    with pytest.raises(TemplateError, match="none of these files exists"):
-        lookup("first_found", "both")
+    assert lookup("first_found", "both") == str(tmp_path / "files/both")
+    assert render("{{ lookup('first_found', ['no', ['templates']]) }}") == f"{tmp_path}/templates"
+    templar = Templar()
+    scope = templar.scope({}, action="template")
+    source = templar.render(trust("{{ lookup('first_found', 'both') }}"), scope)
+    assert source == str(tmp_path / "templates/both")
