@@ -60,11 +60,16 @@ def installation(task: ModuleTask, requested: List[dpkg.Request]) -> List[List[s
         to_install = [
             request
             for request in requested
-            if request in missing or (request in present and request.relation != "=")
+            if request in missing or (request in present and not _is_exact(request))
         ]
         return [[*install, *(request.for_apt for request in to_install)]] if to_install else []
     _check_satisfiable(task, missing)
     return [[*install, *(request.for_apt for request in missing)]] if missing else []
+
+
+def _is_exact(request: dpkg.Request) -> bool:
+    """Return whether only one version satisfies a request, and not a pattern such as 1.2.*."""
+    return request.relation == "=" and "*" not in request.version
 
 
 def _is_provided(task: ModuleTask, packages: dpkg.Packages, request: dpkg.Request) -> bool:
@@ -77,7 +82,9 @@ def _is_provided(task: ModuleTask, packages: dpkg.Packages, request: dpkg.Reques
 def _candidate(task: ModuleTask, name: str) -> str:
     """Return the version that apt would install, or "" if there is none."""
     aptget.need_lists(task)
-    completed = task.run(["apt-cache", "policy", name], env=aptget.ENVIRONMENT)
+    release = task.args.get("default_release")
+    options = ["-o", f"APT::Default-Release={release}"] if release else []
+    completed = task.run(["apt-cache", *options, "policy", name], env=aptget.ENVIRONMENT)
     for line in completed.stdout.splitlines():
         if line.strip().startswith("Candidate:"):
             return line.split(":", 1)[1].strip().replace("(none)", "")

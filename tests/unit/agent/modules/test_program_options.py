@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -33,6 +34,21 @@ def test_apt_removes_unused_packages_with_state_latest() -> None:
     assert apt_plan.installation(task, apt_plan.requests(task)) == [
         ["install", "--auto-remove", "missing"]
     ]
+
+
+def test_apt_upgrades_within_a_pattern_of_versions(monkeypatch: pytest.MonkeyPatch) -> None:
+    packages = SimpleNamespace(installed=lambda name: SimpleNamespace(version="3.1"))
+    monkeypatch.setattr(apt_plan.dpkg, "packages", lambda: packages)
+    task = ModuleTask(apt.SPEC.validate({"name": ["a=3.*", "b=3.1"], "state": "latest"}), True)
+    assert apt_plan.installation(task, apt_plan.requests(task)) == [["install", "a=3.*"]]
+
+
+def test_apt_looks_for_a_minimum_version_in_the_default_release(
+    call: Any, words: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(apt_plan.aptget, "need_lists", lambda task: None)
+    call("apt", name="missing>=2", default_release="backports", check=True)
+    assert "APT::Default-Release=backports" in words
 
 
 @pytest.mark.parametrize(
