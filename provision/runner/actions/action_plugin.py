@@ -234,7 +234,8 @@ def _connection(context: TaskContext, play_context: Any) -> Any:
     folder = context.remote_tmp
     is_unprivileged = play_context.become_user not in (None, "root", play_context.remote_user)
     if is_unprivileged and str(folder or "~").startswith("~"):
-        folder = "/var/tmp"  # nosec B108: this user cannot write to the login's home
+        # This user cannot write to the login's home.
+        folder = "/var/tmp"  # nosec B108
     connection._shell.set_options(direct={"remote_tmp": str(folder)} if folder else None)
     # Hide the output of commands. Plugins decide which commands check mode skips.
     connection.context = replace(context, check=False, on_output=None)
