@@ -86,6 +86,7 @@ MAY_CREATE_TEMPLATES = {
     "inventory/script.py",
     "inventory/sources.py",
     "inventory/substitutes.py",
+    "inventory/toml_format.py",
     "inventory/variable_files.py",
     "located.py",
     "templating/values.py",  # copies text that is a template already
