@@ -1,5 +1,6 @@
 """Cause the faults of public incident reports on Swarm and Consul. ``matrix`` lists them."""
 
+import re
 import subprocess
 
 from tests.integration.faults import scripts
@@ -73,16 +74,19 @@ CLONED_CONSUL = clone(
 CLONED_SWARM = clone(STOP_DOCKER, "/var/lib/docker/swarm", RESTART_DOCKER)
 
 # SSH has to keep working, as it does for a server with a second network. So the old address
-# leaves the interface, and a local route still accepts it.
+# leaves the interface, and a local route still accepts it. Other packets to it are dropped, or else
+# the cluster would work again as soon as its programs have restarted.
 OTHER_ADDRESS = f"""
 old=$(ip -o -4 address show eth0 | awk '{{print $4}}'); echo $old >/root/address
 ip route save default >/root/routes
 ip address delete $old dev eth0; ip address add ${{old%.*}}.77/${{old#*/}} dev eth0
 ip route restore </root/routes; ip route add local ${{old%/*}} dev eth0
+iptables -w -I INPUT -i eth0 -d ${{old%/*}} -j DROP
+iptables -w -I INPUT -p tcp --dport 22 -j ACCEPT
 systemctl restart --no-block consul; {RESTART_DOCKER}
 """
 OLD_ADDRESS = f"""
-old=$(cat /root/address); ip route delete local ${{old%/*}} dev eth0
+old=$(cat /root/address); ip route delete local ${{old%/*}} dev eth0; iptables -w -F INPUT
 ip address flush dev eth0 scope global; ip address add $old dev eth0; ip route restore </root/routes
 systemctl restart --no-block consul; {RESTART_DOCKER}
 """
@@ -112,7 +116,7 @@ def for_consul(text):
 
 
 def move_only_address(cluster):
-    cluster.sh(2, OTHER_ADDRESS.replace("ip route add local", ": "))
+    cluster.sh(2, re.sub("ip route add local|iptables", ": ", OTHER_ADDRESS))
 
 
 def lose_majority(cluster):
