@@ -73,9 +73,13 @@ def secrets(options: Options, values: Mapping[str, Any]) -> list[str]:
 
 
 def _defaults(options: Options) -> dict[str, Any]:
+    """Return the default of each option, or else the defaults of its suboptions."""
     defaults = {}
     for name, option in options.items():
-        defaults[name] = option.get("default") or _defaults(option.get("options") or {}) or None
+        if option.get("default"):
+            defaults[name] = option["default"]
+        elif nested_defaults := _defaults(option.get("options") or {}):
+            defaults[name] = nested_defaults
     return defaults
 
 
