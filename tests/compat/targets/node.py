@@ -25,7 +25,6 @@ from tests.compat.targets.sandbox import CHECKOUT
 from tests.compat.targets.script import HOME
 
 _SNAPSHOT = "prepared"
-_PACKAGE_SERVERS = ("deb.debian.org", "pypi.org", "files.pythonhosted.org")
 _PACKAGES = (
     "acl bzip2 ca-certificates cron debconf-utils dpkg-dev equivs file git gnupg iproute2 "
     "libfile-fcntllock-perl libsqlite3-0 locales openssh-client python3-apt python3-debian "
@@ -51,6 +50,12 @@ cd {HOME}/home/.ssh
 ssh-keygen -q -t rsa -N '' -f id_rsa
 cat id_rsa.pub >>authorized_keys
 ssh-keyscan localhost >known_hosts
+"""
+
+# $1 is the Python of ansible-core.
+_LIST_PACKAGE_SERVERS = """\
+apt-get indextargets --format '$(SITE)' | cut -d / -f 3
+"$1" -c 'from pip._internal.models.index import PyPI; print(PyPI.netloc, PyPI.file_storage_domain)'
 """
 
 # The arguments are pairs of an address and a name. Facts need a default route, so the new one
@@ -107,8 +112,14 @@ class Node:
         self._provision("snapshot", "restore", _SNAPSHOT, "--yes")
         self._copy([CHECKOUT / "provision", Path(__file__).parent])
         self._copy([tests], f"--transform=s|^{str(tests)[1:]}|{HOME[1:]}/test|S")
-        servers = [(socket.gethostbyname(name), name) for name in _PACKAGE_SERVERS]
+        servers = [(socket.gethostbyname(name), name) for name in self._package_servers()]
         self._shell(_ISOLATE, *(word for server in servers for word in server))
+
+    def _package_servers(self) -> set[str]:
+        """Return the names of the servers from which the node's apt and pip install."""
+        python = str(ansible_venv.program("python", newest=True))
+        command = ["docker", "exec", self._container, "sh", "-ec", _LIST_PACKAGE_SERVERS]
+        return set(subprocess.check_output([*command, "sh", python], text=True).split())
 
     def _execute(self, script: str, output: IO[str], timeout: float) -> int:
         self._shell(f"cat >{HOME}/run", input=script.encode())
