@@ -18,6 +18,9 @@ import yaml
 from provision import text_files
 from provision.errors import DataError, Location
 
+OPTIONS_PREFIX = "#jinja2:"
+"""Begins a first line that sets Jinja's options. Any text with that line is a template."""
+
 _STRING_TAG = "tag:yaml.org,2002:str"
 _Base: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
@@ -335,7 +338,8 @@ class _DataDumper(yaml.SafeDumper):
 
 
 def _represent_text(dumper: _DataDumper, value: str) -> yaml.ScalarNode:
-    tag = "!unsafe" if "{{" in value or "{%" in value or "{#" in value else _STRING_TAG
+    has_braces = "{{" in value or "{%" in value or "{#" in value
+    tag = "!unsafe" if has_braces or value.startswith(OPTIONS_PREFIX) else _STRING_TAG
     return dumper.represent_scalar(tag, value)
 
 

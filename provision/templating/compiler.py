@@ -20,10 +20,15 @@ from provision.errors import Location, TemplateError
 from provision.located import is_trusted
 from provision.templating.bytecode import code_of
 from provision.templating.disk_cache import file_of
-from provision.templating.environment import ScopeTemplate, native_environment
+from provision.templating.environment import (
+    ScopeTemplate,
+    native_environment,
+    native_file_environment,
+)
 from provision.templating.names import Part, plain_parts
 from provision.templating.once import once
 from provision.templating.scope import Scope
+from provision.templating.template_files import split_value_header
 from provision.templating.values import has_markers
 
 _LOOKUP_CALL = re.compile(r"\b(lookup|query|q)\s*\(")
@@ -122,7 +127,9 @@ def _follow(path: Sequence[str], scope: Scope, variables: dict[str, Any]) -> Any
 
 @once(8192)
 def _compile_value(written: str) -> ScopeTemplate:
-    environment, text, file = native_environment(), str(written), file_of(written)
+    text, options = split_value_header(str(written))
+    environment = native_file_environment(options) if options else native_environment()
+    file = file_of(written)
     return _template(
         environment, "value", text, file, lambda: _parse(environment, environment.verbatim(text))
     )

@@ -10,11 +10,12 @@ from typing import Any, NamedTuple
 from jinja2 import Environment, nodes
 from jinja2.exceptions import TemplateSyntaxError
 
-from provision.located import VaultText
+from provision.located import OPTIONS_PREFIX, VaultText
 from provision.templating import disk_cache
 from provision.templating.escapes import QuietEnvironment
 from provision.templating.once import once
 from provision.templating.purity import Purity, purity_of
+from provision.templating.template_files import split_value_header
 from provision.templating.values import FallbackTemplate, RenderedList, has_markers, is_template
 
 Part = str | tuple[str, ...]
@@ -49,6 +50,8 @@ def plain_parts(template: str) -> tuple[Part, ...] | None:
     Returns:
         None for any other template.
     """
+    if template.startswith(OPTIONS_PREFIX):
+        return None
     # Like Jinja, ignore a newline at the end: a single expression then keeps its type.
     split = _VARIABLE.split(template.removesuffix("\n"))
     parts: list[Part] = []
@@ -177,7 +180,7 @@ def _usage(text: str, *, is_expression: bool) -> _Usage:
 
 def _parsed_usage(text: str) -> _Usage:
     try:
-        tree = _parser().parse(text)
+        tree = _parse(text)
     except TemplateSyntaxError:  # Values can still be valid, because they have no escapes.
         return _Usage()
     loaded = [node.name for node in tree.find_all(nodes.Name) if node.ctx == "load"]
@@ -210,7 +213,7 @@ def functions_named(text: str, *, is_expression: bool = False) -> list[tuple[str
 
 
 def _parsed_functions(template: str) -> Iterator[tuple[str, str, int]]:
-    for node in _parser().parse(template).find_all((nodes.Filter, nodes.Test, nodes.Call)):
+    for node in _parse(template).find_all((nodes.Filter, nodes.Test, nodes.Call)):
         if isinstance(node, nodes.Filter):
             yield "filter", node.name, node.lineno
         elif isinstance(node, nodes.Test):
@@ -252,7 +255,13 @@ def _constant(args: Sequence[nodes.Expr]) -> str:
     return str(args[0].value) if args and isinstance(args[0], nodes.Const) else ""
 
 
-@once(1)
-def _parser() -> Environment:
+def _parse(template: str) -> nodes.Template:
+    body, options = split_value_header(template)
+    # An empty line takes the place of the header, so that the numbers of the lines stay right.
+    return _parser(options).parse(f"\n{body}" if options else body)
+
+
+@once(64)
+def _parser(options: tuple[tuple[str, Any], ...]) -> Environment:
     """Return an environment that only parses, and therefore needs no filters."""
-    return QuietEnvironment()
+    return QuietEnvironment(**dict(options))

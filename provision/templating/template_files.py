@@ -13,16 +13,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from jinja2 import BaseLoader, Environment, Template
-from jinja2.exceptions import TemplateNotFound
+from jinja2.exceptions import TemplateNotFound, TemplateSyntaxError
 
 from provision.errors import Location, TemplateError, did_you_mean
-from provision.located import LocatedStr
+from provision.located import OPTIONS_PREFIX, LocatedStr
 from provision.templating.bytecode import code_of
 
 if TYPE_CHECKING:
     from provision.templating.scope import Scope
 
-_PREFIX = "#jinja2:"
 DELIMITERS = (
     "block_start_string",
     "block_end_string",
@@ -54,9 +53,9 @@ def with_header(text: str, options: Mapping[str, Any]) -> str:
         pairs.append("lstrip_blocks: True")
     if not pairs:
         return text
-    if text.startswith(_PREFIX):
-        return f"{_PREFIX} {', '.join(pairs)},{text.removeprefix(_PREFIX)}"
-    return f"{_PREFIX} {', '.join(pairs)}\n{text}"
+    if text.startswith(OPTIONS_PREFIX):
+        return f"{OPTIONS_PREFIX} {', '.join(pairs)},{text.removeprefix(OPTIONS_PREFIX)}"
+    return f"{OPTIONS_PREFIX} {', '.join(pairs)}\n{text}"
 
 
 def split_header(text: str, name: str) -> tuple[str, tuple[tuple[str, Any], ...], int]:
@@ -65,12 +64,12 @@ def split_header(text: str, name: str) -> tuple[str, tuple[tuple[str, Any], ...]
     Raises:
         TemplateError: an option is unknown or its value has the wrong type.
     """
-    if not text.startswith(_PREFIX):
+    if not text.startswith(OPTIONS_PREFIX):
         return text, (), 0
     line, _, body = text.partition("\n")
     at = Location(name, 1, 1)
     options: dict[str, Any] = {}
-    for pair in line[len(_PREFIX) :].split(","):
+    for pair in line[len(OPTIONS_PREFIX) :].split(","):
         key, colon, source = (part.strip() for part in pair.partition(":"))
         if not colon:
             raise TemplateError(
@@ -95,6 +94,19 @@ def split_header(text: str, name: str) -> tuple[str, tuple[tuple[str, Any], ...]
             raise TemplateError(f"the template option '{key}' cannot be {source}", at=at)
         options[key] = value
     return body, tuple(sorted(options.items())), 1
+
+
+def split_value_header(text: str) -> tuple[str, tuple[tuple[str, Any], ...]]:
+    """Split a value of a playbook or inventory into its body and the options in its header.
+
+    Raises:
+        TemplateSyntaxError: the header is invalid.
+    """
+    try:
+        body, options, _ = split_header(text, "")
+    except TemplateError as error:
+        raise TemplateSyntaxError(error.message, 1) from None
+    return body, options
 
 
 def with_file_variables(scope: Scope, path: Path, name: str, dest: object = None) -> Scope:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from provision.located import OMIT as OMIT
-from provision.located import LocatedStr, VaultText, is_trusted
+from provision.located import OPTIONS_PREFIX, LocatedStr, VaultText, is_trusted
 from provision.located import Omit as Omit
 
 USED_PASSWORDS: set[str] = set()
@@ -44,8 +44,10 @@ class RenderedList(list[Any]):
 
 
 def has_markers(text: str) -> bool:
-    """Return whether text contains template syntax."""
-    return "{" in text and ("{{" in text or "{%" in text or "{#" in text)
+    """Return whether text contains template syntax, or begins with options for Jinja."""
+    if "{" in text and ("{{" in text or "{%" in text or "{#" in text):
+        return True
+    return "#" in text and text.startswith(OPTIONS_PREFIX)
 
 
 def is_template(value: Any) -> bool:
