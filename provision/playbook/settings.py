@@ -18,6 +18,9 @@ from provision.playbook.values import key_location
 from provision.templating.environment import native_environment
 from provision.templating.values import with_fallback
 
+SYSTEMD_FOR_SERVICE = "service/systemd"
+"""The key of the defaults that `service` takes from `systemd`, but not from `systemd_service`."""
+
 _CONCATENATED = frozenset({"vars", "when", "environment", "module_defaults", "keyword_errors"})
 _LATE_READERS = (values.boolean, values.conditions, values.integer, values.items, values.number)
 """Readers of values that Ansible converts only when a host reaches the task."""
@@ -166,6 +169,8 @@ def _with_action_names(entry: LocatedDict, catalog: Catalog, at: Location) -> Lo
             raise PlaybookError(f"module_defaults: {key} must be a mapping", at=place)
         renamed[name] = value or {}
         renamed.key_at[name] = place
+        if name == "systemd" and str(key).rpartition(".")[2] == name:
+            renamed[SYSTEMD_FOR_SERVICE] = renamed[name]
     return renamed
 
 

@@ -30,7 +30,10 @@ def run(context: TaskContext) -> Result:
             at=context.task.at,
             hint="set `use` to the name of a module that manages packages",
         )
-    package_args = {**context.defaults_of(spec.name), **package_args}
+    defaults = context.defaults_of(spec.name)
+    if "state" in defaults and "state" not in context.given_args:
+        del package_args["state"]
+    package_args = {**defaults, **package_args}
     if isinstance(spec, ForeignSpec):
         return foreign.run(replace(context, spec=spec, args=package_args))
     try:

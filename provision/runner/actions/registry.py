@@ -82,4 +82,8 @@ def controller_part(task: Task, spec: Spec) -> Callable[[TaskContext], Result] |
         from provision.runner.foreign import call
 
         return call.run
+    if task.action == "service" and task.settings.module_defaults:
+        from provision.runner.actions import service_defaults
+
+        return service_defaults.run
     return ACTIONS[task.action].run if task.action in ACTIONS else None
