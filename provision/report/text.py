@@ -96,17 +96,18 @@ def diff_lines(diff: Any) -> list[str]:
     """Return the lines of a unified diff, or an empty list if nothing differs.
 
     Parameters:
-        diff: a mapping with before, after and their headers, a mapping with ``prepared`` text, or a
-            list of such mappings.
+        diff: a mapping with before, after and their headers, with ``prepared`` text or with both,
+            or a list of such mappings.
     """
     if isinstance(diff, (list, tuple)):
         return [line for entry in diff for line in diff_lines(entry)]
     if not isinstance(diff, Mapping):
         return []
+    prepared = []
     if diff.get("prepared"):
-        return clean(str(diff["prepared"])).rstrip("\n").split("\n")
+        prepared = clean(str(diff["prepared"])).rstrip("\n").split("\n")
     if "before" not in diff and "after" not in diff:
-        return []
+        return prepared
     before, after = _lines(diff.get("before")), _lines(diff.get("after"))
     lines = difflib.unified_diff(
         before,
@@ -115,7 +116,7 @@ def diff_lines(diff: Any) -> list[str]:
         _header("after", diff.get("after_header")),
         lineterm="",
     )
-    return [line.rstrip("\n") for line in lines]
+    return [line.rstrip("\n") for line in lines] + prepared
 
 
 def _header(label: str, name: Any) -> str:

@@ -133,6 +133,8 @@ SPEC = Spec(
 )
 
 _ARCHIVES = "/var/cache/apt/archives"
+_SUMMARY = re.compile(r"^(?:The following |\d+ upgraded, ).*(?:\n  .*)*", re.MULTILINE)
+"""The lists of packages in apt-get's output, and the line that counts them."""
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
@@ -289,6 +291,7 @@ def _finish(
             "after": "".join(line + "\n" for line in new),
             "before_header": "packages",
             "after_header": "packages",
+            "prepared": "\n".join(_SUMMARY.findall(result["stdout"])),
         }
 
 

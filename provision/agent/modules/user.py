@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import time
 from typing import Any, Dict, List
 
@@ -10,6 +11,9 @@ from provision.agent.filesystem import safe_path, selinux
 from provision.agent.spec import Param, Spec
 from provision.agent.system import accounts
 from provision.agent.task import ModuleTask
+
+_DIGEST_LENGTHS = {"1": 22, "5": 43, "6": 86}
+"""The lengths of the last part of a hash with MD5, SHA-256 and SHA-512, by its first part."""
 
 SPEC = Spec(
     name="user",
@@ -377,9 +381,18 @@ def _add_account_details(task: ModuleTask, result: Dict[str, Any]) -> Dict[str, 
         result.update(append=args["append"], move_home=args["move_home"])
     if args["password"] is not None:
         result["password"] = "NOT_LOGGING_PASSWORD"
-        if args["password"][:1] not in ("$", "!", "*", "") and len(args["password"]) != 13:
+        if not looks_like_hash(args["password"]):
             message = "password does not look like a hash: use the password_hash filter"
             result.setdefault("warnings", []).append(
                 f"{message}, or nobody will be able to log in with it"
             )
     return result
+
+
+def looks_like_hash(password: str) -> bool:
+    """Return whether a value for /etc/shadow is a hash, empty, or locks the password."""
+    if not password.startswith("$"):
+        return password[:1] in ("!", "*", "") or len(password) == 13
+    parts = password.split("$")
+    length = _DIGEST_LENGTHS.get(parts[1])
+    return length is None or bool(re.fullmatch(rf"[./0-9A-Za-z]{{{length}}}", parts[-1]))

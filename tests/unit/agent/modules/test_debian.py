@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from provision.agent.modules import user
 from provision.agent.packages import aptget, dpkg
 from provision.agent.task import UNSUPPORTED, Completed, ModuleFailed
+from provision.report.text import diff_lines
 
 STATUS = """Package: tar
 Status: install ok installed
@@ -115,3 +117,29 @@ def test_the_output_of_a_simulation_is_parsed() -> None:
 
 def test_a_ppa_is_left_to_ansible(call):
     assert call("apt_repository", repo="ppa:example/tools")[UNSUPPORTED]
+
+
+def test_the_diff_of_apt_has_the_versions_and_the_summary(call, monkeypatch) -> None:
+    summary = "The following packages will be REMOVED:\n  a b\n  c\n0 upgraded, 3 to remove."
+    output = f"Reading state information...\n{summary}\nRemv a [1.0]\n"
+    monkeypatch.setattr(aptget, "run", lambda *arguments: Completed(0, output, ""))
+    monkeypatch.setattr(aptget, "fetched_at", lambda: 0)
+    monkeypatch.setattr(dpkg, "packages", list)
+    diff = call("apt", check=True, diff=True, autoremove=True)["diff"]
+    assert diff["prepared"] == summary
+    assert diff_lines(diff)[3:] == ["-a 1.0", *summary.splitlines()]
+
+
+@pytest.mark.parametrize(
+    ("password", "is_hash"),
+    [
+        ("$6$rounds=5000$salt$" + "a" * 86, True),
+        ("$y$j9T$salt$digest", True),
+        ("!", True),
+        ("$6$salt$" + "a" * 85, False),
+        ("$5$salt$" + "+" * 43, False),
+        ("plain", False),
+    ],
+)
+def test_a_damaged_password_hash_is_recognized(password: str, is_hash: bool) -> None:
+    assert user.looks_like_hash(password) is is_hash
