@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from provision.errors import LoginRefused, Unreachable
 from provision.transport.route import Hop
+from provision.transport.target import PrivateKey
 
 if TYPE_CHECKING:
     from paramiko import AuthenticationException, PKey, Transport
@@ -64,6 +66,12 @@ def _raise_if_timeout(error: AuthenticationException) -> None:
 
 
 def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
+    if hop.private_key is not None:
+        key, problem = _parse(hop.private_key)
+        if key is not None:
+            yield "ansible_private_key", key
+        else:
+            tried.append(f"ansible_private_key ({problem})")
     has_locked_key = False
     for path in hop.key_files:
         key, problem = _load(path, hop.password)
@@ -81,6 +89,45 @@ def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
             if hop.password is not None and agent_key.get_name().startswith("sk-"):
                 continue
             yield f"ssh-agent's {agent_key.comment or agent_key.get_name()}", agent_key
+
+
+def _parse(key: PrivateKey) -> tuple[PKey | None, str]:
+    """Return a key for Paramiko, or the reason why it cannot be used."""
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization
+
+    data = key.text.strip().encode() + b"\n"
+    load: Any = serialization.load_pem_private_key
+    if b"BEGIN OPENSSH" in data:
+        load = serialization.load_ssh_private_key
+    try:
+        return _for_paramiko(load(data, None)), ""
+    except (ValueError, UnsupportedAlgorithm):
+        return None, "is not a readable private key"
+    except TypeError:
+        if not key.passphrase:
+            return None, "needs ansible_private_key_passphrase"
+    try:
+        return _for_paramiko(load(data, key.passphrase.encode())), ""
+    except (ValueError, UnsupportedAlgorithm):
+        return None, "ansible_private_key_passphrase does not decrypt it"
+
+
+def _for_paramiko(key: Any) -> PKey:
+    """Convert a key of the package cryptography. Raises ValueError for other types than SSH's."""
+    from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+    from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+    from paramiko import ECDSAKey, Ed25519Key, RSAKey
+
+    if isinstance(key, rsa.RSAPrivateKey):
+        return RSAKey(key=key)
+    if isinstance(key, ec.EllipticCurvePrivateKey):
+        text = key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption())
+        return ECDSAKey.from_private_key(io.StringIO(text.decode()))
+    if isinstance(key, ed25519.Ed25519PrivateKey):
+        text = key.private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption())
+        return Ed25519Key.from_private_key(io.StringIO(text.decode()))
+    raise ValueError("the type of the key is not supported")
 
 
 def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:

@@ -54,7 +54,14 @@ os.write(2,text);sys.exit(child.returncode)
 """
 _PATH_WITH_SPACES = re.compile(r"/\S+( [^\s/-]\S*)+/[^\s/]+")
 
+_IN_DIRECTORY = ("/bin/sh", "-c", 'cd -- "$1" && shift && exec "$@"', "sudo_chdir")
+"""The shell begins its error messages with the last word."""
+
 _REFUSALS = {
+    r"sudo_chdir: .*\bcd: ": Refusal(
+        "the login user cannot change to the folder in ansible_sudo_chdir",
+        "create the folder first, or correct ansible_sudo_chdir",
+    ),
     r"sudo: (?:command )?not found|sudo: No such file|No such file.*sudo": Refusal(
         "sudo is not installed on the node",
         "install sudo there, log in as that user, or use become_method: su",
@@ -137,6 +144,8 @@ def elevate(become: Become, argv: Sequence[str]) -> Elevated:
     if become.method == "sudo":
         environment = ["env"] if "=" in program[0] else []
         options = [*environment, *program, *flags, "-u", become.user]
+        if become.directory:
+            options = [*_IN_DIRECTORY, become.directory, *options]
         if become.password is None:
             return Elevated([*options, "-n", "--", *argv], None)
         prompt = f"[provision {secrets.token_hex(8)}] password:"
@@ -150,6 +159,28 @@ def elevate(become: Become, argv: Sequence[str]) -> Elevated:
         f"become_method '{become.method}' is not supported",
         hint=f"supported: {', '.join(METHODS)}",
     )
+
+
+def prompt_pattern(become: Become, prompt: bytes) -> str:
+    """Return a pattern for the prompt of ``elevate``, and for those that the user has named."""
+    others = (rf"(?i:{re.escape(text)}) ?(?::|\N{{FULLWIDTH COLON}})" for text in become.prompts)
+    return "|".join([re.escape(prompt.decode()), *others])
+
+
+def open_question(output: str) -> str:
+    """Return the last line of the output if it looks like a prompt, or else ""."""
+    line = output[-200:].rpartition("\n")[2].strip()
+    return line if line.endswith((":", "\N{FULLWIDTH COLON}", "?", ">")) else ""
+
+
+def unknown_prompt(become: Become, question: str) -> tuple[str, str]:
+    """Return the reason and the hint for a prompt that has not been answered."""
+    reason = f"timed out waiting for privilege escalation: {become.method} asks {question!r}"
+    if become.password is None:
+        return reason, "set ansible_become_password"
+    if become.method == "su":
+        return reason, "if it asks for the password, add its text to ansible_su_prompt_l10n"
+    return reason, "check become_exe, become_flags and the node's PAM settings"
 
 
 def with_terminal(python: str, argv: Sequence[str]) -> list[str]:

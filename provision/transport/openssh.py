@@ -100,7 +100,9 @@ def is_used(target: Target) -> bool:
         )
     if target.client != "auto":
         return target.client == "openssh"
-    return target.password is None and (target.ssh_executable != "ssh" or is_installed(target))
+    if target.password is not None or target.private_key is not None:
+        return False
+    return target.ssh_executable != "ssh" or is_installed(target)
 
 
 def command(target: Target, *first: str) -> list[str]:

@@ -18,7 +18,7 @@ from provision import hostport
 from provision.errors import Location, UsageError
 from provision.transport import lazy_invoke, openssh
 from provision.transport.openssh import Settings
-from provision.transport.target import FORWARD_AGENT, Target, check_names
+from provision.transport.target import FORWARD_AGENT, PrivateKey, Target, check_names
 
 DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
 MAX_HOPS = 8
@@ -40,6 +40,7 @@ class Hop:
         proxy_command: a command that connects to the server, instead of TCP.
         proxy: names the proxy in a way that is the same for all hosts behind it.
         has_alias: ``name`` is a HostKeyAlias, which stands in known_hosts without a port.
+        private_key: a key to offer before ``key_files``.
     """
 
     address: str
@@ -56,6 +57,7 @@ class Hop:
     forward_agent: bool = False
     proxy: str | None = None
     has_alias: bool = False
+    private_key: PrivateKey | None = None
 
     @property
     def known_port(self) -> int:
@@ -71,7 +73,8 @@ def route(target: Target, *, through_ssh: bool = False) -> list[Hop]:
     """Return the hops to a target in order. The last one is the target.
 
     Parameters:
-        through_ssh: leave the jump hosts to the system's ssh, if it is installed.
+        through_ssh: leave the jump hosts to the system's ssh, if it is installed and they
+            need not be offered a key that exists only in memory.
 
     Raises:
         UsageError: an ssh_config or jump host is invalid, or a name is unsafe in a ProxyCommand.
@@ -92,7 +95,7 @@ def _route(target: Target, through_ssh: bool) -> list[Hop]:
         jumps = [part.strip() for part in configured_jumps.split(",")]
     if len(jumps) > MAX_HOPS:
         raise UsageError(f"more than {MAX_HOPS} jump hosts")
-    if jumps and through_ssh and openssh.is_installed(target):
+    if jumps and through_ssh and not target.private_key and openssh.is_installed(target):
         command = _expand(openssh.proxy_command(target, jumps), target, settings)
         return [dataclasses.replace(hop, proxy_command=command, proxy=jumps[0])]
     if jumps:
@@ -110,6 +113,7 @@ def _jump(target: Target, text: str) -> Hop:
         hop,
         key_files=tuple(dict.fromkeys(keys + hop.key_files)),
         known_hosts=hosts + hop.known_hosts,
+        private_key=target.private_key,
     )
 
 
@@ -142,6 +146,7 @@ def _hop(target: Target, settings: Settings) -> Hop:
         attempts=int(settings.get("connectionattempts", 1)),
         proxy=proxy,
         has_alias="hostkeyalias" in settings,
+        private_key=target.private_key,
     )
 
 

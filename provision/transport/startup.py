@@ -11,7 +11,14 @@ from typing import Any
 from provision.agent import protocol
 from provision.agent.loader import MAGIC
 from provision.errors import PasswordMissing, PythonMissing, TaskFailed, Unreachable
-from provision.transport.become import Refusal, explain, own_error
+from provision.transport.become import (
+    Refusal,
+    explain,
+    open_question,
+    own_error,
+    prompt_pattern,
+    unknown_prompt,
+)
 from provision.transport.channel import Channel, limited
 from provision.transport.payload import payload
 from provision.transport.target import Become, Target
@@ -68,6 +75,7 @@ class StartUp:
         self._inbox = Inbox(channel, bytearray())
         self._deadline = time.monotonic() + START_TIMEOUT
         self._password_sent = False
+        self._has_loader = False
 
     def run(self) -> tuple[dict[str, Any], Inbox]:
         """Return the facts in the hello, and the data that has arrived after it.
@@ -79,6 +87,8 @@ class StartUp:
         try:
             return self._handshake()
         except TimeoutError:
+            if self._become and (question := self._open_question()):
+                raise self._failed(*unknown_prompt(self._become, question)) from None
             raise self._failed(
                 f"the agent did not start within {START_TIMEOUT:g} s",
                 "the node may be overloaded, or its login shell may wait for input",
@@ -93,6 +103,7 @@ class StartUp:
     def _handshake(self) -> tuple[dict[str, Any], Inbox]:
         while True:
             status, detail = self._next_line()
+            self._has_loader = True
             if status == "have":
                 message, _ = protocol.decode(self._read_exactly)
                 facts = message.get("hello")
@@ -135,9 +146,13 @@ class StartUp:
             self._fill()
 
     def _answer_prompt(self, buffer: bytearray) -> None:
-        if self._prompt is None or self._become is None or self._prompt not in buffer:
+        if self._prompt is None or self._become is None:
             return
-        del buffer[: buffer.index(self._prompt) + len(self._prompt)]
+        text = buffer.decode("utf-8", "surrogateescape")
+        match = re.search(prompt_pattern(self._become, self._prompt), text)
+        if match is None:
+            return
+        buffer[:] = text[match.end() :].encode("utf-8", "surrogateescape")
         if self._become.password is None:
             raise self._cannot_become(
                 "it asks for a password and none was given",
@@ -150,8 +165,17 @@ class StartUp:
         self._channel.send(self._become.password.encode() + b"\n")
 
     def _fill(self) -> None:
-        if not self._inbox.fill(max(0.0, self._deadline - time.monotonic())):
+        remaining = max(0.0, self._deadline - time.monotonic())
+        if self._open_question():
+            remaining = min(remaining, self._target.connect_timeout)
+        if not self._inbox.fill(remaining):
             raise EOFError
+
+    def _open_question(self) -> str:
+        """Return the prompt at which sudo or su seems to wait, unless it has got the password."""
+        if self._become is None or self._password_sent or self._has_loader:
+            return ""
+        return open_question(self._inbox.buffer.decode("utf-8", "replace"))
 
     def _read_exactly(self, size: int) -> bytes:
         while len(self._inbox.buffer) < size:

@@ -69,6 +69,8 @@ class Become:
         flags: options for sudo (default: ``-H``) or su, quoted as in a shell.
         program: the program to run, if it differs from ``method``. It may have arguments.
         plugin: builds the command of any other method.
+        directory: the folder in which sudo starts.
+        prompts: further password prompts of su, without their colon.
     """
 
     user: str = "root"
@@ -77,6 +79,16 @@ class Become:
     flags: str | None = None
     program: str = ""
     plugin: Elevator | None = None
+    directory: str | None = None
+    prompts: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class PrivateKey:
+    """A private key in the format of OpenSSH or PEM. It exists only in memory."""
+
+    text: str = field(repr=False)
+    passphrase: str | None = field(default=None, repr=False)
 
 
 class Elevator(Protocol):
@@ -119,9 +131,11 @@ class Target:
             key exchange, and the authentication. Targets that differ only in this share a
             connection.
         client: ``openssh`` for the system's ssh, or ``paramiko``. ``auto`` means the system's ssh,
-            unless it is missing or there is a password. Dask workers always use Paramiko.
+            unless it is missing or there is a password or a ``private_key``. Dask workers always
+            use Paramiko.
         ssh_arguments: the user's further options of ssh. The other fields take precedence.
         ssh_executable: the name or path of the system's ssh.
+        private_key: a key to offer before ``key_files``. Only Paramiko can use it.
     """
 
     name: str
@@ -143,6 +157,7 @@ class Target:
     client: str = "auto"
     ssh_arguments: tuple[str, ...] = ()
     ssh_executable: str = "ssh"
+    private_key: PrivateKey | None = None
 
     def at_port(self, port: int) -> Target:
         """Return the way to another port of the same server, which has the same pinned keys."""

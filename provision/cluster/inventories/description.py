@@ -164,7 +164,8 @@ def _connection_variables(host: Host, scope: Mapping[str, Any]) -> dict[str, Any
     from provision.templating.undefined import Undecryptable
 
     variables = {}
-    for name in sorted((resolver.NAMES - resolver.PASSWORDS) | _OTHER_SYSTEMS.keys()):
+    wanted = resolver.NAMES - resolver.PASSWORDS - resolver.ONLY_FOR_PLAYS
+    for name in sorted(wanted | _OTHER_SYSTEMS.keys()):
         try:
             if name in scope:
                 variables[name] = scope[name]

@@ -27,7 +27,11 @@ _GENERATED_LAYER = "the cluster"
 _LEFT_OUT = (resolver.NAMES - names.PASSWORDS) | names.GENERATED | names.DECLARED
 """The cluster's own inventory has the valid values of these variables."""
 
-_BECOME = frozenset({"ansible_become", "ansible_become_user", "ansible_sudo_user"})
+_FOR_PLAYS = resolver.ONLY_FOR_PLAYS | {
+    "ansible_become",
+    "ansible_become_user",
+    "ansible_sudo_user",
+}
 """The connection variables that apply to the user's playbooks, but not to the shipped roles."""
 
 
@@ -67,7 +71,7 @@ def add_to(
     if not sources:
         return
     origins = {node.name: sources.get(node.inventory) for node in declaration.nodes}
-    left_out = _LEFT_OUT - _BECOME if keeps_become else _LEFT_OUT
+    left_out = _LEFT_OUT - _FOR_PLAYS if keeps_become else _LEFT_OUT
     base = {node.name: layers_of(node, sources) for node in declaration.nodes}
     labels = {node.name: node.labels for node in declaration.nodes}
     first = next(iter(sources.values()))

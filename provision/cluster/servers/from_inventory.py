@@ -48,7 +48,8 @@ def _server(path: str, inventory: Inventory, host: Host) -> DeclaredNode:
     scope = source.scope_of(inventory, host, extra, inventory.vault)
     try:
         # Passwords are rendered when they are needed, and never reach the stored node.
-        wanted = (resolver.NAMES - names.PASSWORDS) | names.SERVER_OPTIONS.keys()
+        settings = resolver.NAMES - names.PASSWORDS - resolver.ONLY_FOR_PLAYS
+        wanted = settings | names.SERVER_OPTIONS.keys()
         variables = {key: scope[key] for key in sorted(wanted) if key in scope}
     except TemplateError as error:
         error.host = name

@@ -98,6 +98,8 @@ class Connections:
         has_plugin = connection.target.plugin or (connection.become and connection.become.plugin)
         if has_plugin:  # a plugin also reads other variables
             return connection
+        if connection.target.connection == "ssh" and self.confined_to is None:
+            self._warn_of_unused_key(connection.target, written, variables)
         if connection.target.ssh_arguments and not openssh.is_used(connection.target):
             self._warn_of_unused_options(variables)
         if not is_template(keywords) and not is_template(written):
@@ -120,6 +122,17 @@ class Connections:
         if unset.keys() & resolver.BECOME_PASSWORDS and not self._options.become_password:
             unset["ansible_become"] = None  # Tasks that do not ask for it need no password.
         return ChainMap(unset, variables) if unset else variables  # type: ignore[arg-type]
+
+    def _warn_of_unused_key(
+        self, target: Target, written: Mapping[str, Any], variables: Scope
+    ) -> None:
+        if target.private_key and target.client == "openssh":
+            self._warn("ansible_private_key has no effect with provision_ssh_client=openssh")
+        for name in sorted(resolver.KEY_SECRETS & written.keys()):
+            try:
+                variables[name]
+            except TemplateError:  # Its message could quote the key.
+                self._warn(f"continuing without {name}, which is undefined or cannot be decrypted")
 
     def _warn_of_unused_options(self, variables: Scope) -> None:
         unused_options = {*resolver.unused_ssh_options(variables, self._options)} - self._reported

@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from provision.errors import InventoryError, PlaybookError, did_you_mean
+from provision.errors import InventoryError, PlaybookError, TemplateError, did_you_mean
 from provision.installed_ansible import how_to_install, installed_ansible
 from provision.located import location_of
 from provision.runner.connections.ssh_arguments import combine, split
@@ -25,6 +25,7 @@ from provision.transport.target import (
     SSH_ALIASES,
     Become,
     CommandRunner,
+    PrivateKey,
     Target,
 )
 
@@ -58,6 +59,8 @@ _ALIASES: dict[str, tuple[str, ...]] = {
     "user": ("ansible_ssh_user", "ansible_user"),
     "password": ("ansible_password", "ansible_ssh_password", "ansible_ssh_pass"),
     "key": ("ansible_private_key_file", "ansible_ssh_private_key_file"),
+    "key_text": ("ansible_ssh_private_key", "ansible_private_key"),
+    "passphrase": ("ansible_ssh_private_key_passphrase", "ansible_private_key_passphrase"),
     "python": ("ansible_python_interpreter",),
     "timeout": ("ansible_timeout", "ansible_ssh_timeout"),
     "checking": ("ansible_host_key_checking", "ansible_ssh_host_key_checking"),
@@ -71,6 +74,8 @@ _ALIASES: dict[str, tuple[str, ...]] = {
     "become_method": ("ansible_become_method",),
     "become_exe": ("ansible_become_exe", "ansible_sudo_exe", "ansible_su_exe"),
     "become_flags": ("ansible_become_flags", "ansible_sudo_flags", "ansible_su_flags"),
+    "sudo_directory": ("ansible_sudo_chdir",),
+    "su_prompts": ("ansible_su_prompt_l10n",),
     "become_password": (
         "ansible_become_password",
         "ansible_become_pass",
@@ -86,6 +91,10 @@ NAMES = frozenset(
 
 BECOME_PASSWORDS = frozenset(_ALIASES["become_password"])
 PASSWORDS = BECOME_PASSWORDS | frozenset(_ALIASES["password"])
+KEY_SECRETS = frozenset({*_ALIASES["key_text"], *_ALIASES["passphrase"]})
+"""The variables with a private key as text, and with its passphrase."""
+ONLY_FOR_PLAYS = KEY_SECRETS | {*_ALIASES["sudo_directory"], *_ALIASES["su_prompts"]}
+"""The variables that a cluster's own login does not use."""
 
 
 class Connection(NamedTuple):
@@ -235,12 +244,25 @@ def _ssh(
     fields["user"] = str(user) if user else None
     fields["port"] = int(_number(host, "port", port)) if port else None
     fields["password"] = None if password is None else str(password)
+    fields["private_key"] = _private_key(variable)
     # A cluster's inventory repeats what ssh resolved at the last `up`. ssh resolves it again.
     resolved = variable("resolved")
     for field in ("user", "port") if isinstance(resolved, Mapping) else ():
         if fields[field] == resolved.get(field):
             fields[field] = None
     return Target(host, address=str(variable("host") or host), **fields)
+
+
+def _private_key(variable: Callable[[str], Any]) -> PrivateKey | None:
+    """Return the key that a variable contains. Without it, another login may still work."""
+    try:
+        text = str(variable("key_text"))
+        if "PRIVATE KEY-----" not in text:  # Some inventories use this name for a path.
+            return None
+        passphrase = variable("passphrase")
+    except TemplateError:
+        return None
+    return PrivateKey(text, None if passphrase is None else str(passphrase))
 
 
 def _become(
@@ -283,6 +305,11 @@ def _become(
         None if flags is None else str(flags),
         "" if program == method else program,
     )
+    if method == "sudo" and (directory := variable("sudo_directory")):
+        return replace(general, directory=str(directory))
+    if method == "su" and (prompts := variable("su_prompts")):
+        texts = prompts if isinstance(prompts, list) else str(prompts).split(",")
+        return replace(general, prompts=tuple(filter(None, (str(text).strip() for text in texts))))
     if method in BECOME_METHODS:
         return general
     if find_become and (with_plugin := find_become(general, str(name), host, variables)):

@@ -12,7 +12,8 @@ from provision.playbook.model import Settings
 from provision.runner.connections import ssh_arguments
 from provision.runner.connections.resolver import resolve
 from provision.runner.options import RunOptions
-from provision.transport.target import Become
+from provision.transport.target import Become, PrivateKey
+from tests.unit.runner.harness import Project
 
 
 def connection(variables: dict[str, Any] | None = None, **more: Any) -> Any:
@@ -169,3 +170,28 @@ def test_a_pin_leaves_the_other_configured_options() -> None:
     own = {"ansible_ssh_common_args": "-o UserKnownHostsFile=/k -o StrictHostKeyChecking=yes"}
     target = connection(own, options=options).target
     assert (target.known_hosts, target.jump_hosts) == ("/k", ("gate",))
+
+
+KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\ns3cret"
+
+
+@pytest.mark.parametrize("name", ["ansible_private_key", "ansible_ssh_private_key"])
+def test_a_variable_can_contain_a_key(name: str) -> None:
+    target = connection({name: KEY, f"{name}_passphrase": 1234}).target
+    assert target.private_key == PrivateKey(KEY, "1234")
+    assert connection({name: "~/.ssh/id_rsa"}).target.private_key is None
+
+
+def test_a_key_that_cannot_be_read_leaves_the_other_logins(project: Project) -> None:
+    recorded = project.tasks("- ping:\n  vars: {ansible_private_key: '{{ missing }}'}", "a")
+    assert recorded.exit_code == 0
+    messages = [getattr(event, "message", "") for event in recorded.events]
+    assert any("continuing without ansible_private_key" in message for message in messages)
+
+
+def test_sudo_and_su_read_their_own_options() -> None:
+    variables = {"ansible_become": True, "ansible_sudo_chdir": "/srv"}
+    variables["ansible_su_prompt_l10n"] = "Kennwort, Parole"
+    assert connection(variables).become == Become(directory="/srv")
+    su = connection({**variables, "ansible_become_method": "su"}).become
+    assert su == Become(method="su", prompts=("Kennwort", "Parole"))
