@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,6 +14,7 @@ from provision.transport import children, raw
 from provision.transport.local import LocalConnection
 from provision.transport.multiplexing import OpenSshConnection
 from provision.transport.pool import SessionPool
+from provision.transport.startup import StartUp
 from provision.transport.target import Become, Target
 
 LOCAL = Target("here", connection="local", python=sys.executable, connect_timeout=0.1)
@@ -70,6 +72,14 @@ def test_an_unknown_prompt_ends_raw(run, imitate) -> None:
 def test_an_unknown_prompt_ends_the_start_of_the_agent(pool, imitate) -> None:
     with pytest.raises(Unreachable, match="privilege escalation: sudo asks 'Token:'"):
         pool.get(LOCAL, imitate(asking("Token: ", RUN_AS_SUDO)))
+
+
+def test_the_agent_waits_at_a_prompt_only_for_the_timeout_of_the_connection() -> None:
+    channel = Mock(**{"recv.side_effect": [b"Token: ", TimeoutError]})
+    with pytest.raises(Unreachable):
+        StartUp(channel, LOCAL, "here", lambda: None, Become()).run()
+    first, second = (call.args[0] for call in channel.recv.call_args_list)
+    assert first > second == LOCAL.connect_timeout
 
 
 def test_a_silent_wait_for_input_ends_raw(run, imitate, monkeypatch) -> None:
