@@ -94,9 +94,12 @@ def strftime(string_format: str, second: Any = None, utc: bool = False) -> str:
             raise TemplateError(f"{second!r} is not a number of seconds since the epoch") from None
     second = time.time() if second is None else second
     microseconds = f"{min(round(second % 1 * 1_000_000), 999_999):06d}"
-    # The C library has no %f.
-    pattern = "%%".join(part.replace("%f", microseconds) for part in string_format.split("%%"))
-    return time.strftime(pattern, time.gmtime(second) if utc else time.localtime(second))
+    moment = time.gmtime(second) if utc else time.localtime(second)
+    offset = time.strftime("%z", moment)
+    # The C library has neither %f nor %:z.
+    parts = (part.replace("%f", microseconds) for part in string_format.split("%%"))
+    pattern = "%%".join(part.replace("%:z", f"{offset[:3]}:{offset[3:]}") for part in parts)
+    return time.strftime(pattern, moment)
 
 
 def now(utc: bool = False, fmt: str | None = None) -> Any:

@@ -90,6 +90,7 @@ RAW: dict[str, Any] = {
         ("{{ (nope is defined) | ternary(nope, 'b') }}", "b"),
         ("{{ nope | ternary('a', 'b') | default('c') }}", "c"),
         ("{{ none | ternary('a','b','c') }}", "c"),
+        ("{{ '%H%:z %%:z' | strftime(0, utc=true) }}", "00+00:00 %:z"),
         ("{{ 1048576 | human_readable }}", "1.00 MB"),
         ("{{ 1500 | human_readable }}", "1.46 KB"),
         ("{{ 1500 | human_readable(isbits=true) }}", "1.46 Kb"),
