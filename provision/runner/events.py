@@ -228,7 +228,7 @@ class Traced(Event):
 
 @dataclass(kw_only=True, eq=False, repr=False)
 class PluginOutput(Event):
-    """A callback plugin has printed text.
+    """A callback plugin or an action has printed text.
 
     Parameters:
         style: The style of the text, as in ``provision.report.narration.Line``.

@@ -4,14 +4,26 @@ from __future__ import annotations
 
 import datetime as dt
 import getpass
+import os
+import select
 import sys
+import termios
+import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from provision.agent.spec import Param, Spec
 from provision.runner import private_values
 from provision.runner.context import Action, TaskContext
+from provision.runner.events import PluginOutput
 from provision.runner.outcome import Result
+
+ANSWER_LIMIT = 10.0
+"""Seconds to wait for an answer to Ctrl-C. A script that sends it expects the run to end."""
+_CTRL_C = b"\x03"
+_LOCAL_MODES, _SPECIAL_KEYS = 3, 6
 
 
 def run(context: TaskContext) -> Result:
@@ -21,7 +33,7 @@ def run(context: TaskContext) -> Result:
     if args["seconds"] is not None or args["minutes"] is not None:
         seconds = args["seconds"] if args["seconds"] is not None else args["minutes"] * 60
         context.report_progress(f"pausing for {seconds:g} s")
-        context.sleep(max(0.0, seconds))
+        _wait(context, max(0.0, seconds))
         message = f"Paused for {_duration(args, time.monotonic() - started)}"
     elif sys.stdin.isatty():
         prompt = args["prompt"] or "Press enter to continue, Ctrl+C to interrupt"
@@ -50,6 +62,71 @@ def run(context: TaskContext) -> Result:
     }
 
 
+def _wait(context: TaskContext, seconds: float) -> None:
+    """Wait for some time. On a terminal, Ctrl-C followed by C ends the wait early.
+
+    Raises:
+        KeyboardInterrupt: The user has aborted the run.
+    """
+    if not _can_read_keys():
+        context.sleep(seconds)
+        return
+    with _single_keys():
+        if context.args["prompt"] and not context.censor.no_log:
+            _show(context, context.args["prompt"])
+        _show(context, "To continue early, press Ctrl-C and then C.")
+        if _wait_for_key((_CTRL_C,), seconds) is None:
+            return
+        _show(context, "Press C to continue, or A to abort.")
+        if _wait_for_key((b"c", b"a", _CTRL_C), ANSWER_LIMIT) != b"c":
+            raise KeyboardInterrupt
+
+
+def _show(context: TaskContext, text: str) -> None:
+    context.run.publish(PluginOutput(text=context.censor.text(text), error=True))
+
+
+def _can_read_keys() -> bool:
+    # An aborted run does not wait for other threads, so they could not restore the terminal.
+    if threading.current_thread() is not threading.main_thread():
+        return False
+    try:
+        is_in_foreground = os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()
+    except (OSError, ValueError):
+        return False
+    has_early_answers = bool(select.select([sys.stdin], [], [], 0)[0])
+    return is_in_foreground and not has_early_answers
+
+
+@contextmanager
+def _single_keys() -> Iterator[None]:
+    """Receive keys at once, and Ctrl-C as a key. Its signal would also end the calling program."""
+    previous = termios.tcgetattr(sys.stdin)
+    modes = termios.tcgetattr(sys.stdin)
+    modes[_LOCAL_MODES] &= ~(termios.ICANON | termios.ECHO)
+    modes[_SPECIAL_KEYS][termios.VINTR] = os.fpathconf(sys.stdin.fileno(), "PC_VDISABLE")
+    modes[_SPECIAL_KEYS][termios.VMIN] = 1
+    try:
+        termios.tcsetattr(sys.stdin, termios.TCSANOW, modes)
+        yield
+    finally:
+        with suppress(termios.error):  # the terminal may be closed
+            termios.tcsetattr(sys.stdin, termios.TCSANOW, previous)
+
+
+def _wait_for_key(keys: tuple[bytes, ...], seconds: float) -> bytes | None:
+    """Return the first of these keys that the user presses in time, or None."""
+    end = time.monotonic() + seconds
+    while select.select([sys.stdin], [], [], max(0.0, end - time.monotonic()))[0]:
+        key = os.read(sys.stdin.fileno(), 1).lower()
+        if key in keys:
+            return key
+        if not key or time.monotonic() >= end:
+            break
+    time.sleep(max(0.0, end - time.monotonic()))  # if the terminal was closed
+    return None
+
+
 def _duration(args: dict[str, Any], seconds: float) -> str:
     if args["minutes"] is not None:
         return f"{round(seconds / 60, 2)} minutes"
@@ -61,7 +138,7 @@ ACTION = Action(
         name="pause",
         summary="Wait for some time, or until the user continues.",
         params=(
-            Param("seconds", "Seconds to wait.", type="float"),
+            Param("seconds", "Seconds to wait. Ctrl-C and then C ends the wait.", type="float"),
             Param("minutes", "Minutes to wait.", type="float"),
             Param("prompt", "Text of the prompt."),
             Param("echo", "Show the input.", type="bool", default=True),

@@ -5,6 +5,9 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+import pytest
+
+from provision.errors import EXIT_ABORTED
 from provision.inventory import Vault
 from tests.terminal import on_terminal
 
@@ -59,3 +62,23 @@ def test_vars_prompt_asks_for_the_variables_of_a_play(tmp_path: Path) -> None:
     assert "Which color [red]:" in output
     assert "confirm" in output
     assert "red 4" in output
+
+
+@pytest.mark.parametrize(
+    ("answer", "exit_code"),
+    [("C", 0), ("a", EXIT_ABORTED), ("\x03", EXIT_ABORTED), ("", EXIT_ABORTED)],
+    ids=["continue", "abort", "Ctrl-C again", "no answer"],
+)
+def test_ctrl_c_during_a_pause_asks_whether_to_continue(tmp_path, answer, exit_code):
+    (tmp_path / "site.yml").write_text(
+        "- hosts: all\n  gather_facts: false\n"
+        "  tasks: [{pause: {minutes: 60, prompt: cooling down}}, {debug: {msg: went on}}]\n"
+    )
+    command = [str(PROVISION), "play", "site.yml", "-i", "a,b", "-c", "local"]
+    with on_terminal(command, tmp_path) as terminal:
+        terminal.wait_for("(?s)cooling down.*To continue early", timeout=120)
+        terminal.type("\x03")
+        terminal.wait_for("Press C to continue", timeout=120)
+        terminal.type(answer)
+        output = terminal.finish(exit_code, timeout=120)
+    assert ("went on" in output) == (exit_code == 0)
