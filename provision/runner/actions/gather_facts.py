@@ -11,6 +11,7 @@ from provision.playbook.foreign import ForeignSpec
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
 
+INTERPRETER = "discovered_interpreter_python"
 _MERGE = "append_rp"
 
 
@@ -52,14 +53,19 @@ def _run_module(context: TaskContext, name: str) -> Result:
 def _setup(context: TaskContext) -> Result:
     """Return the host's facts, and the interpreter if no variable names one."""
     result = _gather(context)
+    add_interpreter(context, result)
+    return result
+
+
+def add_interpreter(context: TaskContext, result: Result) -> None:
+    """Add the host's interpreter to the facts in a result, if no variable names one."""
     python = context.scope.get("ansible_python_interpreter") or "auto"
     if str(python).startswith("auto") and "ansible_facts" in result:
         python = context.connection.target.python
         result["ansible_facts"] = {
             **result["ansible_facts"],
-            "discovered_interpreter_python": python,
+            INTERPRETER: python,
         }
-    return result
 
 
 def _gather(context: TaskContext) -> Result:

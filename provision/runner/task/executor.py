@@ -22,7 +22,7 @@ from provision.playbook.arguments import has_written_secret
 from provision.playbook.catalog import INCLUDES
 from provision.playbook.foreign import ForeignSpec
 from provision.runner import outcome as results
-from provision.runner.actions import background
+from provision.runner.actions import background, gather_facts
 from provision.runner.actions.registry import ACTIONS, controller_part
 from provision.runner.censor import hide_values
 from provision.runner.context import TaskContext
@@ -308,6 +308,8 @@ class TaskExecutor:
                 result = self._expected_failure(context) or result
         except (TaskFailed, PythonMissing) as error:
             result = results.failure(error)
+        if task.action == "setup" and gather_facts.INTERPRETER not in context.scope:
+            gather_facts.add_interpreter(context, result)
         if "failed" not in result and not result.get("skipped"):
             result["failed"] = result.get("rc", 0) not in (0, "0", None)
         result.setdefault("changed", False)

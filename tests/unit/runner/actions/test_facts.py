@@ -14,6 +14,15 @@ def test_facts_contain_the_discovered_python(project: Project) -> None:
     assert run.messages("a") == ["/usr/bin/python3"]
 
 
+def test_only_the_first_setup_returns_the_discovered_python(project: Project) -> None:
+    task = "- setup: {filter: ansible_system}\n"
+    run = project.tasks(task * 2 + "- debug: {msg: '{{ discovered_interpreter_python }}'}", "a")
+    first, second, _ = run.results("a")
+    assert first["ansible_facts"].keys() == {"ansible_system", "discovered_interpreter_python"}
+    assert second["ansible_facts"].keys() == {"ansible_system"}
+    assert run.messages("a") == ["/usr/bin/python3"]
+
+
 def test_facts_of_a_new_session_need_no_call(project: Project) -> None:
     run = project.play("""
         - hosts: a
