@@ -126,3 +126,45 @@ def test_each_action_plugin_has_the_same_outcome(runner: Runner, forwarded: bool
         assert "LocatedStr" not in result.stderr
         results[tool] = outcomes(runner.project)
     assert results["provision"] == results["ansible"], result.stdout
+
+
+BACKGROUND_ACTION = """
+from ansible.plugins.action import ActionBase
+
+class ActionModule(ActionBase):
+    _supports_async = True
+
+    def run(self, tmp=None, task_vars=None):
+        super().run(tmp, task_vars)
+        return self._execute_module(
+            "ansible.legacy.command",
+            {"argv": ["sh", "-c", self._task.args["script"]]},
+            task_vars=task_vars,
+            wrap_async=bool(self._task.async_val),
+        )
+"""
+BACKGROUND_PLAY = """
+- hosts: one
+  gather_facts: false
+  vars: {ansible_async_dir: "{{ playbook_dir }}/jobs"}
+  tasks:
+    - job: {script: "until [ -e {{ playbook_dir }}/go ]; do sleep 0.1; done; echo word"}
+      async: 300
+      poll: 0
+      register: started
+    - copy: {content: "", dest: "{{ playbook_dir }}/go"}
+    - async_status: {jid: "{{ started.ansible_job_id }}"}
+      register: ended
+      until: ended.finished
+      retries: 200
+      delay: 1
+    - assert: {that: ["not started.finished", "ended.stdout_lines == ['word']"]}
+"""
+
+
+@pytest.mark.parametrize("tool", ["provision", pytest.param("ansible", marks=pytest.mark.long)])
+def test_an_action_plugin_starts_a_background_job(runner: Runner, tool: str) -> None:
+    files = {"action_plugins/job.py": BACKGROUND_ACTION, "job.yml": BACKGROUND_PLAY}
+    result = runner.run(tool, "job.yml", files=files)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert any((runner.project / "jobs").iterdir())

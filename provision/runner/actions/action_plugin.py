@@ -8,6 +8,7 @@ https://docs.ansible.com/ansible/latest/dev_guide/developing_plugins.html#action
 
 from __future__ import annotations
 
+import math
 import traceback
 from collections import ChainMap
 from collections.abc import Mapping
@@ -36,12 +37,6 @@ def run(context: TaskContext) -> Result:
     """Run a task's action plugin. Raises Unreachable or TaskFailed."""
     assert isinstance(context.spec, ForeignSpec)
     name = context.spec.action
-    if context.job_directory is not None:
-        raise TaskFailed(
-            f"This action ({name}) does not support async.",
-            at=context.task.at,
-            hint="remove async; provision runs no action plugin in the background",
-        )
     context.makes_several_calls()
     loader = PLUGINS.loader("action")
     if loader is None:
@@ -114,7 +109,9 @@ def _task(context: TaskContext, play_context: Any) -> Any:
     task.connection = play_context.connection
     task.delegate_to = context.delegate
     task.environment = []  # the session sets it
-    task.async_val = 0
+    is_in_background = context.job_directory is not None
+    task.async_val = math.ceil(context.timeout or 0) if is_in_background else 0
+    task.poll = 0
     for name in ("delegate_facts", "run_once"):
         keyword = getattr(context.task.settings, name)
         setattr(task, name, render_bool(keyword, context.scope, context.run.templar))
@@ -236,9 +233,13 @@ def _connection(context: TaskContext, play_context: Any) -> Any:
     if is_unprivileged and str(folder or "~").startswith("~"):
         # This user cannot write to the login's home.
         folder = "/var/tmp"  # nosec B108
-    connection._shell.set_options(direct={"remote_tmp": str(folder)} if folder else None)
+    folders = {"remote_tmp": folder, "async_dir": context.job_directory}
+    connection._shell.set_options(direct={k: str(path) for k, path in folders.items() if path})
     # Hide the output of commands. Plugins decide which commands check mode skips.
     connection.context = replace(context, check=False, on_output=None)
+    if context.job_directory is not None:  # the plugin starts the job itself
+        connection.context = replace(connection.context, job_directory=None, timeout=None)
+        connection.always_pipeline_modules = False  # 2.19 would ignore async
     connection.options = {
         "remote_user": play_context.remote_user,
         "host": play_context.remote_addr,

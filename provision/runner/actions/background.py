@@ -66,6 +66,10 @@ def job_status(context: TaskContext, args: Mapping[str, Any]) -> Result:
     """Run `async_status` on the node, and return the job's result if it has ended."""
     directory = job_directory(context.scope)
     result = context.call("async_status", {**args, "_async_dir": directory})
+    for name in ("stdout", "stderr"):
+        # The jobs that Ansible starts have only the text.
+        if isinstance(result.get(name), str) and not result.get(f"{name}_lines"):
+            result[f"{name}_lines"] = result[name].splitlines()
     if "module_stdout" not in result:
         return result
     # The job was a foreign module, whose result is in its output.
