@@ -161,6 +161,11 @@ def elevate(become: Become, argv: Sequence[str]) -> Elevated:
     )
 
 
+def may_ask(become: Become) -> bool:
+    """Return whether a prompt can appear. Without a password, sudo gets the option -n."""
+    return become.method != "sudo" or become.password is not None or bool(become.program)
+
+
 def prompt_pattern(become: Become, prompt: bytes) -> str:
     """Return a pattern for the prompt of ``elevate``, and for those that the user has named."""
     others = (rf"(?i:{re.escape(text)}) ?(?::|\N{{FULLWIDTH COLON}})" for text in become.prompts)
@@ -168,9 +173,9 @@ def prompt_pattern(become: Become, prompt: bytes) -> str:
 
 
 def open_question(output: str) -> str:
-    """Return the last line of the output if it looks like a prompt, or else ""."""
+    """Return the last line of the output if it is unfinished text, as a prompt is, or else ""."""
     line = output[-200:].rpartition("\n")[2].strip()
-    return line if line.endswith((":", "\N{FULLWIDTH COLON}", "?", ">")) else ""
+    return line if line.isprintable() else ""  # Login scripts print escape sequences.
 
 
 def unknown_prompt(become: Become, question: str) -> tuple[str, str]:

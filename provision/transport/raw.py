@@ -22,6 +22,7 @@ from provision.transport.become import (
     WRONG_PASSWORD,
     elevate,
     explain,
+    may_ask,
     open_question,
     prompt_pattern,
     unknown_prompt,
@@ -103,7 +104,7 @@ def run_raw(
     """
     elevation = None
     if become is not None and become.user != connection.user:
-        if _may_ask(become):
+        if may_ask(become):
             elevation = _Elevation(become, command, target, connection.where)
             command = elevation.line
         else:
@@ -116,11 +117,6 @@ def run_raw(
     if elevation is None:
         return status, stdout, stderr
     return status, elevation.without_marker(stdout), elevation.without_marker(stderr)
-
-
-def _may_ask(become: Become) -> bool:
-    """Return whether a prompt can appear. Without a password, sudo gets the option -n."""
-    return become.method != "sudo" or become.password is not None or bool(become.program)
 
 
 def _run_with_ssh(

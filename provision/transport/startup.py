@@ -14,6 +14,7 @@ from provision.errors import PasswordMissing, PythonMissing, TaskFailed, Unreach
 from provision.transport.become import (
     Refusal,
     explain,
+    may_ask,
     open_question,
     own_error,
     prompt_pattern,
@@ -173,7 +174,9 @@ class StartUp:
 
     def _open_question(self) -> str:
         """Return the prompt at which sudo or su seems to wait, unless it has got the password."""
-        if self._become is None or self._password_sent or self._has_loader:
+        if self._become is None or not may_ask(self._become):
+            return ""
+        if self._password_sent or self._has_loader:
             return ""
         return open_question(self._inbox.buffer.decode("utf-8", "replace"))
 

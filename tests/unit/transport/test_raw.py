@@ -64,9 +64,10 @@ def asking(prompt: str, then: str) -> str:
     return f'printf "{prompt}" >&2; read -r answer; [ "$answer" = secret ] || exit 1; {then}'
 
 
-def test_an_unknown_prompt_ends_raw(run, imitate) -> None:
-    with pytest.raises(Unreachable, match="privilege escalation: sudo asks 'Token:'"):
-        run("true", imitate(asking("Token: ", RUN_AS_SUDO)))
+@pytest.mark.parametrize("prompt", ["Token:", "Enter the token"])
+def test_an_unknown_prompt_ends_raw(run, imitate, prompt: str) -> None:
+    with pytest.raises(Unreachable, match=f"privilege escalation: sudo asks '{prompt}'"):
+        run("true", imitate(asking(prompt, RUN_AS_SUDO)))
 
 
 def test_an_unknown_prompt_ends_the_start_of_the_agent(pool, imitate) -> None:
@@ -74,12 +75,13 @@ def test_an_unknown_prompt_ends_the_start_of_the_agent(pool, imitate) -> None:
         pool.get(LOCAL, imitate(asking("Token: ", RUN_AS_SUDO)))
 
 
-def test_the_agent_waits_at_a_prompt_only_for_the_timeout_of_the_connection() -> None:
+@pytest.mark.parametrize("password", ["secret", None])
+def test_a_possible_prompt_shortens_the_wait_for_the_agent(password: str | None) -> None:
     channel = Mock(**{"recv.side_effect": [b"Token: ", TimeoutError]})
     with pytest.raises(Unreachable):
-        StartUp(channel, LOCAL, "here", lambda: None, Become()).run()
-    first, second = (call.args[0] for call in channel.recv.call_args_list)
-    assert first > second == LOCAL.connect_timeout
+        StartUp(channel, LOCAL, "here", lambda: None, Become(password=password)).run()
+    is_shortened = channel.recv.call_args.args[0] == LOCAL.connect_timeout
+    assert is_shortened == (password is not None)
 
 
 def test_a_silent_wait_for_input_ends_raw(run, imitate, monkeypatch) -> None:
@@ -88,8 +90,10 @@ def test_a_silent_wait_for_input_ends_raw(run, imitate, monkeypatch) -> None:
         run("true", imitate("read -r answer"))
 
 
-def test_a_slow_sudo_may_take_longer_than_the_connection(run, imitate) -> None:
-    assert run("echo done", imitate(f"sleep 0.3; {RUN_AS_SUDO}")) == (0, "done\n", "")
+@pytest.mark.parametrize("noise", ["", "unable to resolve host\n", "\x1b[0m"])
+def test_a_slow_sudo_may_take_longer_than_the_connection(run, imitate, noise: str) -> None:
+    become = imitate(f"printf '{noise}' >&2; sleep 0.3; {RUN_AS_SUDO}")
+    assert run("echo done", become) == (0, "done\n", noise)
 
 
 def test_a_started_command_has_no_limit(run, imitate) -> None:
