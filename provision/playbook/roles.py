@@ -113,6 +113,7 @@ def add_to_play(loaded: LoadedRole, state: LoadState, *, repeat: bool | None = N
     """Add a role to the play that is being read, and return its tasks, dependencies first.
 
     If a play has identical uses of a role, a host runs only the first one that is not skipped.
+    Each use adds the handlers, so the last one decides their turn, as in Ansible.
 
     Parameters:
         repeat: whether to run the role even if it already ran. None leaves it to the role's
@@ -120,6 +121,7 @@ def add_to_play(loaded: LoadedRole, state: LoadState, *, repeat: bool | None = N
     """
     nodes: list[Node] = []
     for inner in loaded.in_order():
+        state.handlers += inner.handlers
         by_metadata = repeat is None or inner is not loaded
         if not (inner.allow_duplicates if by_metadata else repeat):
             inner.role.repeated = inner.key in state.role_keys
@@ -131,7 +133,6 @@ def add_to_play(loaded: LoadedRole, state: LoadState, *, repeat: bool | None = N
         if by_metadata or not repeat:
             state.role_keys.append(inner.key)
         state.roles.append(inner.role)
-        state.handlers += inner.handlers
         nodes += inner.nodes
     return nodes
 

@@ -131,7 +131,7 @@ class Strategy(ABC):
             self.run.has_run_tasks = True
         # A role that could not reach its host runs there again if the play repeats it.
         ran = outcome.status not in (Status.SKIPPED, Status.UNREACHABLE)
-        if ran and step.task.action != "meta":
+        if ran and step.task.action != "meta" and not step.handler:
             self.play.note_role(host, step.task.role)
         if outcome.unreachable:
             self.run.unreachable.add(host)

@@ -1,0 +1,2 @@
+- name: restart first
+  shell: echo restart first >> {{ work }}/order

@@ -1,0 +1,3 @@
+- command: "true"
+  notify: [reload, restart first, changed]
+- meta: flush_handlers

@@ -1,0 +1,2 @@
+- name: restart second
+  shell: echo restart second >> {{ work }}/order

@@ -1,0 +1,3 @@
+- command: "true"
+  notify: [reload, restart second, changed]
+- meta: flush_handlers

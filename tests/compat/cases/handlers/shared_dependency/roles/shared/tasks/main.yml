@@ -1,0 +1,1 @@
+- shell: echo task of shared >> {{ work }}/order
