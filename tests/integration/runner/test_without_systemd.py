@@ -85,3 +85,14 @@ def test_modules_end_as_under_ansible(tmp_path, node, system):
     assert expected[1] == {"changed": True, "failed": False}
     rows = zip(TASKS, expected, actual, strict=True)
     assert [row for row in rows if row[1] != row[2]] == []
+
+
+def test_service_facts_equal_ansibles_where_systemd_runs(tmp_path, node):
+    host = {"ansible_host": node.name, "ansible_ssh_common_args": f"-F {node.ssh_config}"}
+    seen = "{{ services | dict2items | rejectattr('key', 'match', 'user') | items2dict }}"
+    tasks = [{"service_facts": None}, {"set_fact": {"seen": seen}}]
+    plays = [{"hosts": "web1", "gather_facts": False, "tasks": tasks}, report("seen")]
+    write(tmp_path, {"hosts": json.dumps({"all": {"hosts": {"web1": host}}}), "site.yml": plays})
+    expected, actual = reports(tmp_path)
+    assert {"ssh", "ssh.service"} <= expected.keys()
+    assert actual == expected
