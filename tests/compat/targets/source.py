@@ -19,6 +19,8 @@ _ELSEWHERE = re.compile(
 """Aliases of targets that test no playbook, or that need Windows or servers on the internet."""
 _OTHER_PROGRAM = re.compile(r"ansible-(config|doc|galaxy|inventory|pull|test)")
 _CHANGES_MACHINE = re.compile(r"^(destructive|skip/docker|needs/(ssh|privileged))", re.MULTILINE)
+_NEED_SYSTEMD = ("service_facts",)
+"""Their aliases do not say so."""
 
 
 def download() -> Path:
@@ -59,4 +61,4 @@ def candidates(tests: Path) -> list[str]:
 
 def needs_node(tests: Path, name: str) -> bool:
     """Return whether a target changes its machine, or logs in over SSH."""
-    return bool(_CHANGES_MACHINE.search(aliases(tests, name)))
+    return name in _NEED_SYSTEMD or bool(_CHANGES_MACHINE.search(aliases(tests, name)))
