@@ -43,19 +43,25 @@ _POLL_SECONDS = 0.02
 class _Elevation:
     """Follows sudo or su until the command starts, and limits the time until then.
 
+    Parameters:
+        marker: a word that the command prints first. Without one, there is no limit.
+
     Attributes:
-        line: the shell command, which prints a marker when sudo or su has started it.
+        line: the shell command.
         prompt: a pattern for the password prompt, if there is a password.
     """
 
-    def __init__(self, become: Become, command: str, target: Target, where: str) -> None:
+    def __init__(
+        self, become: Become, command: str, target: Target, where: str, marker: str | None
+    ) -> None:
         self.become = become
         self._target = target
         self._where = where
-        marker = f"provision-started-{secrets.token_hex(8)}"
-        self._marker = re.compile(rf"{marker}\r?\n")
-        # A wrapper of sudo may close or redirect one of the streams.
-        elevated = elevate(become, ["/bin/sh", "-c", f"echo {marker};echo {marker} >&2;{command}"])
+        self._marker = re.compile(rf"{marker}\r?\n") if marker else None
+        if marker:
+            # A wrapper of sudo may close or redirect one of the streams.
+            command = f"echo {marker};echo {marker} >&2;{command}"
+        elevated = elevate(become, ["/bin/sh", "-c", command])
         self.line = shlex.join(elevated.argv)
         self.prompt = None
         if elevated.prompt and become.password is not None:
@@ -67,13 +73,13 @@ class _Elevation:
 
     def read(self, output: str) -> None:
         """Take note of a stream that has grown. ``output`` is all of it."""
-        if self._marker.search(output):
+        if self._marker and self._marker.search(output):
             self.has_started = True
         self._question, self._asked_at = open_question(output), time.monotonic()
 
     def check(self) -> None:
         """Raise Unreachable if the command should have started by now."""
-        if self.has_started:
+        if self.has_started or self._marker is None:
             return
         now, timeout = time.monotonic(), self._target.connect_timeout
         if self._question and not self.has_answered and now > self._asked_at + timeout:
@@ -86,7 +92,7 @@ class _Elevation:
         raise Unreachable(f"{self._where}: {reason}", hint=hint, host=self._target.name)
 
     def without_marker(self, output: str) -> str:
-        return self._marker.sub("", output)
+        return self._marker.sub("", output) if self._marker else output
 
 
 def run_raw(
@@ -102,13 +108,28 @@ def run_raw(
         TaskFailed: the command timed out, its output was too long, or sudo refused.
         Unreachable: the connection broke, or sudo or su did not start the command in time.
     """
-    elevation = None
-    if become is not None and become.user != connection.user:
-        if may_ask(become):
-            elevation = _Elevation(become, command, target, connection.where)
-            command = elevation.line
-        else:
-            command = shlex.join(elevate(become, ["/bin/sh", "-c", command]).argv)
+    if become is None or become.user == connection.user:
+        return _run(connection, target, command, None, timeout)
+    if not may_ask(become):
+        line = shlex.join(elevate(become, ["/bin/sh", "-c", command]).argv)
+        return _run(connection, target, line, None, timeout)
+    marker = f"provision-started-{secrets.token_hex(8)}"
+    elevation = _Elevation(become, command, target, connection.where, marker)
+    status, stdout, stderr = _run(connection, target, elevation.line, elevation, timeout)
+    if elevation.has_started or not status or marker not in stderr:
+        return status, stdout, stderr
+    # sudo has refused the command and quoted it. Its rules may allow only the unchanged one.
+    elevation = _Elevation(become, command, target, connection.where, None)
+    return _run(connection, target, elevation.line, elevation, timeout)
+
+
+def _run(
+    connection: Connection,
+    target: Target,
+    command: str,
+    elevation: _Elevation | None,
+    timeout: float | None,
+) -> tuple[int, str, str]:
     if isinstance(connection, OpenSshConnection):
         status, stdout, stderr = _run_with_ssh(connection, target, command, elevation, timeout)
     else:

@@ -96,6 +96,18 @@ def test_a_slow_sudo_may_take_longer_than_the_connection(run, imitate, noise: st
     assert run("echo done", become) == (0, "done\n", noise)
 
 
+def test_a_rule_of_sudo_for_the_exact_command_still_applies(run, imitate) -> None:
+    become = imitate(
+        'while [ "$1" != -- ]; do shift; done; shift\n'
+        '[ "$*" = "/bin/sh -c echo done" ] && exec "$@"\n'
+        "echo \"Sorry, user login is not allowed to execute '$*'\" >&2; exit 1"
+    )
+    assert run("echo done", become) == (0, "done\n", "")
+    status, _, stderr = run("echo other", become)
+    assert status == 1
+    assert "not allowed to execute '/bin/sh -c echo other'" in stderr
+
+
 def test_a_started_command_has_no_limit(run, imitate) -> None:
     command = "printf Password: >&2; sleep 0.3; echo Authentication failed >&2; echo out; exit 3"
     errors = "Password:Authentication failed\n"
