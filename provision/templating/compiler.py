@@ -25,10 +25,10 @@ from provision.templating.environment import (
     native_environment,
     native_file_environment,
 )
+from provision.templating.header import split_value_header
 from provision.templating.names import Part, plain_parts
 from provision.templating.once import once
 from provision.templating.scope import Scope
-from provision.templating.template_files import split_value_header
 from provision.templating.values import has_markers
 
 _LOOKUP_CALL = re.compile(r"\b(lookup|query|q)\s*\(")

@@ -13,9 +13,9 @@ from jinja2.exceptions import TemplateSyntaxError
 from provision.located import OPTIONS_PREFIX, VaultText
 from provision.templating import disk_cache
 from provision.templating.escapes import QuietEnvironment
+from provision.templating.header import split_value_header
 from provision.templating.once import once
 from provision.templating.purity import Purity, purity_of
-from provision.templating.template_files import split_value_header
 from provision.templating.values import FallbackTemplate, RenderedList, has_markers, is_template
 
 Part = str | tuple[str, ...]

@@ -30,9 +30,10 @@ from provision.templating.environment import (
     text_environment,
 )
 from provision.templating.failures import describe, line_of, type_name
+from provision.templating.header import split_header
 from provision.templating.lazy import finalize, wrap
 from provision.templating.scope import Implied, Scope, Secrets
-from provision.templating.template_files import rendering, split_header
+from provision.templating.template_files import rendering
 from provision.templating.undefined import (
     Undecryptable,
     Undefined,

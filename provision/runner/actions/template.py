@@ -15,12 +15,8 @@ from provision.runner.context import Action, TaskContext
 from provision.runner.files.contents import Content
 from provision.runner.files.lookup import find, read
 from provision.runner.outcome import Result
-from provision.templating.template_files import (
-    DELIMITERS,
-    split_header,
-    with_file_variables,
-    with_header,
-)
+from provision.templating.header import DELIMITERS, split_header, with_header
+from provision.templating.template_files import with_file_variables
 
 _FROM_COPY = (
     "dest",

@@ -14,9 +14,10 @@ from provision.errors import Location, TemplateError, did_you_mean
 from provision.located import LocatedStr
 from provision.templating.filters.basics import to_bool
 from provision.templating.filters.lists import flatten
+from provision.templating.header import DELIMITERS, with_header
 from provision.templating.lazy import finalize
 from provision.templating.lookups.base import Lookup, Request
-from provision.templating.template_files import DELIMITERS, with_file_variables, with_header
+from provision.templating.template_files import with_file_variables
 from provision.templating.undefined import Undefined
 
 if TYPE_CHECKING:
