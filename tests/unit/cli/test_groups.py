@@ -62,6 +62,18 @@ def test_help_imports_no_command() -> None:
     assert output.endswith("False\n")
 
 
+def test_a_play_on_an_inventory_imports_nothing_for_machines(tmp_path) -> None:
+    (tmp_path / "site.yml").write_text("[{hosts: all, gather_facts: false, tasks: [debug: ]}]")
+    script = (
+        "import sys\n"
+        "from provision.cli.app import run\n"
+        "code = run(['play', '-i', 'a,', '-c', 'local', 'site.yml'])\n"
+        "print(code, 'provision.machines.store' in sys.modules)\n"
+    )
+    output = subprocess.check_output([sys.executable, "-c", script], cwd=tmp_path, text=True)
+    assert output.endswith("0 False\n")
+
+
 def test_a_misspelled_command_gets_a_suggestion() -> None:
     group = CommandGroup("tools", commands=[click.Command("saw")])
     with pytest.raises(UsageError, match="there is no command 'tools sow'") as refused:
