@@ -245,13 +245,13 @@ def rehearsed_inventory(options: Settings, sources: Sequence[str]) -> str | None
     Parameters:
         sources: the values of -i, which replace the selected cluster.
     """
-    from provision.machines.store import ClusterStore
-
     if sources:
         cluster = next(filter(None, map(_rehearsal_at, sources)), None)
         return vaults.rehearsed_inventory(cluster.store) if cluster else None
     if not is_rehearsal(options):
         return None
+    from provision.machines.store import ClusterStore
+
     return vaults.rehearsed_inventory(ClusterStore(options.workspace, options.cluster))
 
 

@@ -11,6 +11,7 @@ import click
 from provision.cli.cluster_inventory import rehearsed_inventory
 from provision.cli.context import Settings
 from provision.cli.vault_passwords import vault_from
+from provision.cluster.inventories import vaults
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -47,7 +48,6 @@ def use_for_up(common: Settings, options: Mapping[str, Any], inventory: str) -> 
 
 def use_for_rehearsal(common: Settings, inventory: str) -> Vault:
     """Make the vault of a rehearsal that of the whole command, and return it."""
-    from provision.cluster.inventories import vaults
     from provision.inventory.substitutes import VARIABLE, Substitutes
 
     given = common.passwords.vault

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from provision.cluster.inventories import passwords
 from provision.errors import DataError
-from provision.machines.store import ClusterStore
 
 if TYPE_CHECKING:
     from provision.inventory.vault import Vault
+    from provision.machines.store import ClusterStore
 
 
 def of_cluster(store: ClusterStore, inventory: str) -> Vault | None:
@@ -22,6 +22,8 @@ def of_cluster(store: ClusterStore, inventory: str) -> Vault | None:
 
 def rehearsed_inventory(store: ClusterStore) -> str | None:
     """Return the path of the inventory that a cluster rehearses, or None if it is no rehearsal."""
+    from provision.machines.store import ClusterStore  # Most playbook runs need no cluster.
+
     try:  # A store remembers that it was read before it was locked.
         state = ClusterStore(store.root, store.name).read()
     except DataError:
