@@ -119,7 +119,8 @@ def from_yaml(value: Any) -> Any:
     """Parse YAML. Return values other than text unchanged."""
     if not isinstance(value, str):
         return value
-    return _parse(parse_yaml, value, "from_yaml")
+    # Only a plain dict lets a LazyDict on the right of == render its templates first.
+    return finalize(_parse(parse_yaml, value, "from_yaml"))
 
 
 def from_yaml_all(value: Any) -> Any:
