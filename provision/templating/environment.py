@@ -151,9 +151,9 @@ class ScopeTemplate(Template):
         return TemplateModule(self, context, parts)
 
     def evaluate(self, scope: Scope) -> Any:
-        """Return the template's value or text, or None without output. Jinja's errors pass."""
+        """Return the template's value or text. Jinja's errors are passed on."""
         parts = list(self.root_render_func(self.new_context(scope)))
-        return self.environment.concat(parts) if parts else None
+        return self.environment.concat(parts)
 
 
 class _ScopeEnvironment(SandboxedEnvironment, QuietEnvironment):

@@ -242,8 +242,8 @@ class Templar:
 
         ``trim_blocks`` is on and ``lstrip_blocks`` off. A first line like
         ``#jinja2: lstrip_blocks: True`` changes these options and is not part of the result. The
-        result ends with at least as many newlines as the text, unless the template has no output
-        at all. Included templates lose their last one.
+        result ends with at least as many newlines as the text. Included templates lose their last
+        one.
 
         Parameters:
             text: the whole, trusted content of a file on this machine.
@@ -252,8 +252,7 @@ class Templar:
         Raises:
             TemplateError: with the file and line of the template.
         """
-        rendered = self._render_file(text, scope, name, text_environment)
-        return "" if rendered is None else str(rendered)
+        return str(self._render_file(text, scope, name, text_environment))
 
     def render_file_value(self, text: str, scope: Scope, *, name: str) -> Any:
         """Render a file template like a value: a single expression keeps its type.
