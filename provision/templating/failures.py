@@ -61,6 +61,9 @@ def line_of(error: BaseException, fallback: str | None) -> tuple[str | None, int
     """Return the template file and line that an error comes from. The line is 0 if unknown."""
     import traceback  # imported here because it takes 4 ms
 
+    # An included file that cannot be compiled has no frame in the traceback.
+    if isinstance(error, TemplateSyntaxError) and error.filename:
+        return error.filename, error.lineno
     position: tuple[str | None, int] = (fallback, 0)
     for frame, line in traceback.walk_tb(error.__traceback__):
         template = frame.f_globals.get("__jinja_template__")
@@ -180,6 +183,8 @@ def _syntax(
             at=at,
             hint=how_to_get(match["name"]) or did_you_mean(match["name"], functions),
         )
+    if error.filename and error.source:  # The error is in an included file.
+        source = error.source
     kind = "template" if has_markers(source) else "expression"
     return TemplateError(f"Syntax error in {kind} {_quote_shortened(source)}: {message}", at=at)
 

@@ -262,6 +262,19 @@ def test_errors_in_included_files_have_their_own_location(tmp_path: Path) -> Non
     assert str(caught.value.at) == f"{part}:2"
 
 
+@pytest.mark.parametrize("mistake", ["{{ for a in b }}", "{{ 1 | nope }}"])
+def test_a_syntax_error_names_the_included_file_that_has_it(tmp_path: Path, mistake: str) -> None:
+    (tmp_path / "middle.j2").write_text("{% include 'part.j2' %}")
+    part = tmp_path / "part.j2"
+    part.write_text(f"x\n{mistake}\n")
+    templar = Templar()
+    text = trust("#jinja2: trim_blocks: True\n{% include 'middle.j2' %}")
+    with pytest.raises(TemplateError) as caught:
+        templar.render_text(text, templar.scope({}), name=str(tmp_path / "top.j2"))
+    assert str(caught.value.at) == f"{part}:2"
+    assert "middle.j2" not in caught.value.message
+
+
 @examples(300)
 @given(st.text(alphabet="{}%# |.()[]'\"abcx1+-=~:,\n", max_size=24))
 def test_any_text_is_rendered_or_reported(text: str) -> None:
