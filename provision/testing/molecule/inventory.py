@@ -57,11 +57,20 @@ _OWN_SSHD = (
     "systemd-run --quiet --pipe --collect -p KillMode=process -p RuntimeDirectory=sshd "
     f"-p RuntimeDirectoryPreserve=yes /usr/sbin/sshd -i -f {_FOLDER}/sshd_config"
 )
-_SET_UP = rf"""
+# The first line with an address decides its name, and with that Ansible's fact `fqdn`. So the
+# platforms come before the nodes. In a container, the file is a mount and cannot be replaced.
+ADD_HOSTS = r"""
+add_hosts() {
+    loopback=$(sed -En '/^(127\.|::1)/p' "$2")
+    others=$(sed -E '/^(127\.|::1)/d' "$2")
+    printf '%s\n' "$loopback" "$1" "$others" >"$2"
+}
+"""
+_SET_UP = rf"""{ADD_HOSTS}
 name=$1 hosts=$2 user=$3 package=$4 missing=$5 key=$6
 [ -z "$missing" ] || DEBIAN_FRONTEND=noninteractive dpkg --purge $missing
 [ -z "$package" ] || (apt-get update && apt-get install -y --no-install-recommends "$package") || :
-hostname "$name"; echo "$name" >/etc/hostname; echo "$hosts" >>/etc/hosts
+hostname "$name"; echo "$name" >/etc/hostname; add_hosts "$hosts" /etc/hosts
 if ! getent passwd "$user" >/dev/null; then
     useradd -m -s /bin/bash -p '*' -- "$user"
     echo "$user ALL=(ALL:ALL) NOPASSWD: ALL" | install -m 0440 /dev/stdin /etc/sudoers.d/scenario

@@ -14,6 +14,7 @@ from provision.inventory import load_inventory
 from provision.testing.checkout import Checkout
 from provision.testing.discovery import find_tests
 from provision.testing.molecule.config import interpolate, read
+from provision.testing.molecule.inventory import ADD_HOSTS
 from provision.testing.molecule.platforms import missing_packages
 from provision.testing.molecule.scenario import Scenario
 from tests.compat import ansible_venv
@@ -185,3 +186,17 @@ def test_requirements_are_installed_once_and_again_after_a_failure(tmp_path, mon
     assert install()
     assert install()
     assert capsys.readouterr().err.count("note: installing") == 1
+
+
+def test_a_platforms_name_is_the_first_for_its_address(tmp_path: Path) -> None:
+    """Ansible's fact `fqdn` is the name in the first line that has the node's address."""
+    hosts = tmp_path / "hosts"
+    hosts.write_text("127.0.0.1\tlocalhost\n::1\tlocalhost\n198.51.100.11\tnode-1\n")
+    script = f'{ADD_HOSTS}\nadd_hosts "$@"'
+    subprocess.run(["sh", "-ec", script, "sh", "198.51.100.11 web web", hosts], check=True)
+    assert hosts.read_text().splitlines() == [
+        "127.0.0.1\tlocalhost",
+        "::1\tlocalhost",
+        "198.51.100.11 web web",
+        "198.51.100.11\tnode-1",
+    ]
