@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from provision.notices import Notice
+
 # These patterns are compiled on first use, because most commands do not need them.
 
 # Escape sequences in a node's output could change the title, colors or text of our terminal.
@@ -26,6 +28,8 @@ def clean(text: str) -> str:
     """Remove escape sequences, and replace control, invisible and invalid characters."""
     if text.isprintable():
         return text
+    if isinstance(text, Notice):
+        return text.rewritten(clean)
     text = re.sub(_ESCAPES, "", text.replace("\r\n", "\n"))
     text = re.sub(_CONTROL, "\N{REPLACEMENT CHARACTER}", text)
     return text.encode("utf-8", "replace").decode("utf-8")

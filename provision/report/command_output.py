@@ -9,6 +9,7 @@ from operator import itemgetter
 from typing import Self, TextIO
 
 from provision import grouping
+from provision.notices import Notice, as_notice
 from provision.report.console import PlainScreen, Screen, terminal_abilities
 from provision.report.narration import Display, Line, Narrator
 from provision.report.progress import TEXT_WIDTH, PhaseRow, Progress, UnderWay
@@ -21,8 +22,6 @@ from provision.terminal import clean
 
 _RESULT_VERBOSITY = {0: 0, 1: 0, 2: 1}
 """The verbosity of playbook results for each number of -v options. One -v shows the tasks."""
-_PERMANENT_PREFIXES = {"warning: ": "warning", "note: ": ""}
-"""The prefixes of progress lines that stay visible, and their styles."""
 
 
 class CommandOutput:
@@ -76,9 +75,17 @@ class CommandOutput:
 
     def progress(self, machine: str, line: str) -> None:
         """Write a line. ``machine`` is "" if it concerns the whole cluster."""
-        if line.startswith("warning: "):
-            line = self.with_cluster(line)
-        self._write([_progress_line(machine, line)])
+        notice = as_notice(line)
+        if notice is None:
+            self._write([_progress_line(machine, line)])
+        else:
+            self._write([_notice_line(self.completed(machine, notice))])
+
+    def completed(self, machine: str, notice: Notice) -> Notice:
+        """Return a notice as it is shown: with its machine, and with --cluster in a warning."""
+        if notice.is_warning:
+            notice = notice.rewritten(self.with_cluster)
+        return notice.about(machine)
 
     def heading(self, text: str) -> None:
         """Write a line that introduces the phases after it."""
@@ -179,7 +186,7 @@ class PhaseOutput:
         self._narrator = Narrator(_RESULT_VERBOSITY.get(output.verbosity, 3), display)
         self._failed_items: dict[tuple[int, str], list[events.ItemFinished]] = {}
         self._notes: set[str] = set()
-        self._held_notes: list[tuple[str, str]] = []
+        self._held_notes: list[tuple[str, Notice]] = []
         self._failures: set[tuple[int, str]] = set()
         self._tasks: dict[int, str] = {}
         self._changes: dict[str, list[str]] = {}
@@ -195,12 +202,12 @@ class PhaseOutput:
 
     def progress(self, machine: str, line: str) -> None:
         """Show progress. ``machine`` is "" if it concerns the whole cluster."""
-        if line.startswith("warning: "):
-            line = self._output.with_cluster(line)
-        if self._recorder and line.startswith("warning: "):
-            message = line.removeprefix("warning: ")
-            self._recorder(events.Warned(message=f"{machine}: {message}" if machine else message))
-        if self._output.verbosity or line.startswith(tuple(_PERMANENT_PREFIXES)):
+        if notice := as_notice(line):
+            notice = self._output.completed(machine, notice)
+            if self._recorder and notice.is_warning:
+                self._recorder(events.Warned(message=notice.message))
+            self.write([_notice_line(notice)])
+        elif self._output.verbosity:
             self.write([_progress_line(machine, line)])
         else:
             line = line.removeprefix(f"{self.title.lower()}: ")
@@ -297,8 +304,7 @@ class PhaseOutput:
                 note = message(event.result) if event.result.get(events.ALWAYS_SHOWN) else ""
                 if note and note not in self._notes:
                     self._notes.add(note)
-                    note = note if note.startswith("warning: ") else f"note: {note}"
-                    self._held_notes.append((event.host, note))
+                    self._held_notes.append((event.host, _debug_notice(note)))
                     if not self._has_many_hosts:
                         yield from self._release_notes()
 
@@ -321,7 +327,10 @@ class PhaseOutput:
         notes = sorted(self._held_notes, key=lambda note: self._position(note[0]))
         self._held_notes = []
         groups = grouping.grouped(notes, itemgetter(0), lambda n: grouping.pattern(n[1], n[0]))
-        return [_progress_line("", grouping.with_others(text, rest)) for (_, text), rest in groups]
+        return [
+            _notice_line(Notice(notice.severity, grouping.with_others(notice.message, others)))
+            for (_, notice), others in groups
+        ]
 
 
 def command_output(
@@ -353,9 +362,15 @@ def command_output(
     return output
 
 
+def _debug_notice(text: str) -> Notice:
+    """Return the message of a ``debug`` task as a note, unless it calls itself a warning."""
+    notice = as_notice(text)
+    return notice if notice and notice.is_warning else Notice.note(text)
+
+
+def _notice_line(notice: Notice) -> Line:
+    return Line(notice, "warning" if notice.is_warning else "")
+
+
 def _progress_line(machine: str, line: str) -> Line:
-    for prefix, style in _PERMANENT_PREFIXES.items():
-        if line.startswith(prefix):
-            line = line.removeprefix(prefix)
-            return Line(f"{prefix}{machine}: {line}" if machine else f"{prefix}{line}", style)
     return Line(f"{machine}: {line}" if machine else line)

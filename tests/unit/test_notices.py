@@ -1,0 +1,42 @@
+"""Warnings and notes carry their severity as a field, and are still the lines they were."""
+
+import copy
+import json
+import pickle
+
+import pytest
+
+from provision.notices import Notice, Severity, as_notice, rewrite_line
+from provision.terminal import clean
+
+
+def fields(notice):
+    return notice.severity, notice.message
+
+
+def test_a_notice_is_the_line_that_earlier_programs_received():
+    notices = [Notice.warning("the disk is full"), Notice.note("waiting")]
+    lines = ["warning: the disk is full", "note: waiting"]
+    assert notices == lines
+    assert [f"{notice}" for notice in notices] == lines
+    assert repr(notices) == repr(lines)
+    assert json.dumps(notices) == json.dumps(lines)
+
+
+@pytest.mark.parametrize("duplicate", [copy.deepcopy, lambda n: pickle.loads(pickle.dumps(n))])
+def test_a_copy_keeps_the_fields(duplicate):
+    assert fields(duplicate(Notice.warning("full"))) == (Severity.WARNING, "full")
+
+
+def test_cleaning_and_rewriting_keep_the_severity():
+    assert fields(clean(Notice.note("a\x1b[31mb"))) == (Severity.NOTE, "ab")
+    assert fields(rewrite_line(Notice.note("a"), str.upper)) == (Severity.NOTE, "A")
+    assert rewrite_line("a", str.upper) == "A"
+    assert Notice.warning("full").about("node1") == "warning: node1: full"
+    assert Notice.warning("full").about("") == "warning: full"
+
+
+def test_the_text_of_an_earlier_driver_is_read_as_a_notice():
+    assert fields(as_notice("warning: note: a")) == (Severity.WARNING, "note: a")
+    assert fields(as_notice("note: a")) == (Severity.NOTE, "a")
+    assert as_notice("starting; note: a") is None
