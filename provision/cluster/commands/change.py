@@ -56,8 +56,6 @@ def change_cluster(
         require_readable(execution.cluster)
         operation = execution.operation(kind, complete=complete)
         consul_tls.require_key(execution.cluster)
-        if not execution.check:
-            consul_tls.ensure(execution.cluster)
         execution.context = context(operation)
         return steps(execution.context)
 
@@ -69,6 +67,7 @@ def change_cluster(
         consent=consent,
         progress=target.output.progress,
         subscribers=[target.output],
+        prepare=consul_tls.ensure,  # The steps' playbooks copy the certificates to the servers.
     )
 
 

@@ -53,6 +53,7 @@ def execute(
     progress: Progress = lambda machine, line: None,
     subscribers: Sequence[Subscriber] = (),
     output: CommandOutput | None = None,
+    prepare: Callable[[Cluster], object] | None = None,
     durations: Callable[[Mapping[str, float]], object] = lambda seconds: None,
     ends_restore: bool = False,
 ) -> Any:
@@ -65,6 +66,7 @@ def execute(
         names: the clusters. All are planned and approved before the first one changes.
         check: do a dry run, which the command reports itself.
         output: shows the plan's phases.
+        prepare: updates the workspace's files after the approval, before a cluster's first step.
         durations: gets the seconds of each phase after a cluster's last step.
         ends_restore: whether the plan can follow an interrupted restore of a snapshot.
 
@@ -94,6 +96,8 @@ def execute(
                     approval.require(step, step.effects())
         result = None
         for execution in executions:
+            if prepare:
+                prepare(execution.cluster)
             with execution.phases:
                 for step in execution.steps:
                     result = execution.run(step, approval)

@@ -483,6 +483,16 @@ def test_a_machine_starts_without_dockers_key_and_gets_a_new_authority(lab):
     lab.run("machine regenerate-certs --force --client-certs 3")
 
 
+def test_missing_certificates_are_issued_only_after_the_approval(lab):
+    certificate = consul_tls.files_of(lab.store).client[0]
+    certificate.unlink()
+    lab.run("node drain 3 --check")
+    lab.refuse("node rm 3", "nothing was changed")
+    assert not certificate.exists()
+    lab.run("node label 1 disk=ssd")
+    assert certificate.exists()
+
+
 def test_a_driver_needs_no_dry_run(lab, monkeypatch):
     class Plain(Driver):
         check_prepare = None
