@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import functools
+import re
 import sys
 from collections.abc import Callable
 from typing import Any, TypeVar
+
+from provision.notices import Notice, as_notice
 
 _Callable = TypeVar("_Callable", bound=Callable[..., Any])
 
@@ -19,7 +22,16 @@ def warn(old: str, new: str) -> None:
     """
     if old not in _reported:
         _reported.add(old)
-        sys.stderr.write(f"warning: `{old}` is deprecated; use `{new}`\n")
+        warning = Notice.warning(f"`{old}` is deprecated; use `{new}`")
+        sys.stderr.write(f"{warning}\n")
+
+
+def is_deprecation(line: str) -> bool:
+    """Return whether ``warn`` has printed a line."""
+    notice = as_notice(line)
+    if notice is None or not notice.is_warning:
+        return False
+    return re.match("`.+` is deprecated", notice.message) is not None
 
 
 def keywords(

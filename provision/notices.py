@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from enum import StrEnum
 from typing import Self
 
@@ -18,8 +18,8 @@ class Notice(str):
     """A warning or a note.
 
     It is also the line that is printed, such as ``warning: the disk is full``, because programs
-    receive it as text in their ``progress`` functions. The methods of ``str`` return ordinary
-    text; use ``rewritten`` to keep the fields.
+    receive it as text in their ``progress`` functions. ``+`` and ``rewritten`` keep the fields,
+    whereas f-strings and the other methods of ``str`` return ordinary text.
 
     Attributes:
         message: the line without its severity.
@@ -39,6 +39,10 @@ class Notice(str):
     def __reduce__(self) -> tuple[type[Self], tuple[Severity, str]]:
         """Tell ``copy`` and ``pickle`` how to create the notice again."""
         return type(self), (self.severity, self.message)
+
+    def __add__(self, text: str, /) -> Notice:
+        """Return the notice with more text at the end of its message."""
+        return Notice(self.severity, self.message + text)
 
     @classmethod
     def warning(cls, message: str) -> Self:
@@ -77,6 +81,11 @@ def as_notice(line: str) -> Notice | None:
         if line.startswith(prefix):
             return Notice(severity, line.removeprefix(prefix))
     return None
+
+
+def notices_in(lines: Iterable[str]) -> list[Notice]:
+    """Return the warnings and notes among lines."""
+    return [notice for line in lines if (notice := as_notice(line))]
 
 
 def rewrite_line(line: str, rewrite: Callable[[str], str]) -> str:

@@ -23,6 +23,7 @@ from provision.cli.output import steps, table
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.cli.vault_passwords import password_from
 from provision.errors import DataError, Location, UsageError
+from provision.notices import Notice
 from provision.terminal import quantity
 
 if TYPE_CHECKING:
@@ -88,8 +89,10 @@ def export_(
     click.echo(f"exported {content} for cluster {exported.cluster.name} to {file}", err=file == "-")
     if exported.own_keys:
         click.echo(
-            f"warning: your own SSH key for {', '.join(exported.own_keys)} is not exported; run "
-            "`provision cluster grant NAME` to give somebody else access with another key",
+            Notice.warning(
+                f"your own SSH key for {', '.join(exported.own_keys)} is not exported; run "
+                "`provision cluster grant NAME` to give somebody else access with another key"
+            ),
             err=True,
         )
 
@@ -145,24 +148,30 @@ def import_(
     )
     if take_over and (unaware := ", ".join(announce(cluster))):
         click.echo(
-            f"warning: {unaware} did not answer; the next command that changes the cluster "
-            "records the new managing workspace there",
+            Notice.warning(
+                f"{unaware} did not answer; the next command that changes the cluster "
+                "records the new managing workspace there"
+            ),
             err=True,
         )
     if take_over and (names := ", ".join(imported.people)):
         click.echo(f"these people still have access: {names}")
     if imported.keyless:
         click.echo(
-            f"warning: there is no SSH key for {', '.join(imported.keyless)}, so ssh uses your "
-            "default keys; use --ssh-key FILE to select another one",
+            Notice.warning(
+                f"there is no SSH key for {', '.join(imported.keyless)}, so ssh uses your "
+                "default keys; use --ssh-key FILE to select another one"
+            ),
             err=True,
         )
     if imported.without_proxy:
         addresses = " ".join(cluster.endpoints[name].address for name in imported.without_proxy)
         click.echo(
-            f"warning: the owner reaches {', '.join(imported.without_proxy)} with a ProxyCommand, "
-            f"which is never imported; if you need one, add it to ~/.ssh/config under `Host "
-            f"{addresses}`",
+            Notice.warning(
+                f"the owner reaches {', '.join(imported.without_proxy)} with a ProxyCommand, "
+                f"which is never imported; if you need one, add it to ~/.ssh/config under `Host "
+                f"{addresses}`"
+            ),
             err=True,
         )
     node = next(iter(cluster.endpoints))

@@ -9,6 +9,7 @@ import click
 
 from provision.cli.password_options import without_duplicates
 from provision.errors import UsageError
+from provision.notices import Notice
 
 if TYPE_CHECKING:
     from provision.transport.dask.scheduler import Scheduler
@@ -156,6 +157,6 @@ def remote_sessions(scheduler: Scheduler) -> DaskSessions:
     from provision.transport.dask.scheduler import dask_sessions
 
     def warn(text: str) -> None:
-        click.secho(f"warning: {text}", fg="yellow", err=True)
+        click.secho(Notice.warning(text), fg="yellow", err=True)
 
     return dask_sessions(scheduler, warn)

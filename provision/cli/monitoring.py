@@ -12,6 +12,7 @@ from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import gated, open_cluster, open_target
 from provision.cli.output import heading, steps, table
+from provision.notices import Notice
 from provision.terminal import clean
 
 
@@ -71,8 +72,10 @@ def status(ctx: click.Context, /, as_json: bool) -> int:
     state = monitoring_status(settings(ctx).workspace, settings(ctx).cluster)
     if state.suspicions:
         click.echo(
-            "warning: backups may have stopped; set monitoring_backup_hours to the longest time "
-            "between your backups, and this command fails when one is overdue",
+            Notice.warning(
+                "backups may have stopped; set monitoring_backup_hours to the longest time "
+                "between your backups, and this command fails when one is overdue"
+            ),
             err=True,
         )
     if as_json:

@@ -10,6 +10,7 @@ from provision.cli.context import common_options, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import consent, gated
 from provision.cli.output import progress, steps, table
+from provision.notices import Notice
 from provision.terminal import clean
 
 
@@ -100,7 +101,7 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
         try:
             snapshots.append(snapshot_files.read(store, name))
         except DataError as error:
-            click.echo(clean(f"warning: {error.message}; {error.hint}"), err=True)
+            click.echo(clean(Notice.warning(f"{error.message}; {error.hint}")), err=True)
     snapshots.sort(key=lambda saved: saved.created)
     if as_json:
         fields = ("name", "created", "version", "machines")

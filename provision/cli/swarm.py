@@ -20,6 +20,7 @@ from provision.cli.operation import (
 )
 from provision.cli.output import steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
+from provision.notices import Notice
 
 if TYPE_CHECKING:
     from provision.cluster.swarm.upgrade import Upgrade
@@ -124,8 +125,10 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     if state == "on":
         click.echo(f"the unlock key is in {secrets}; keep a copy of it in another place")
         click.echo(
-            "warning: with autolock, the swarm cannot be recovered after a loss of quorum, and "
-            "its backups cannot be restored",
+            Notice.warning(
+                "with autolock, the swarm cannot be recovered after a loss of quorum, and "
+                "its backups cannot be restored"
+            ),
             err=True,
         )
 

@@ -6,6 +6,7 @@ import click
 
 from provision.cli.context import common_options, complete_clusters, settings
 from provision.errors import UsageError, did_you_mean
+from provision.notices import Notice
 
 
 @click.command("use")
@@ -39,6 +40,6 @@ def command(ctx: click.Context, /, name: str | None) -> None:
     if options.cluster != name:
         reason = "PROVISION_CLUSTER" if options.named else f"./{FILE}"
         click.echo(
-            f"warning: {reason} has priority, so commands still use {options.cluster} here",
+            Notice.warning(f"{reason} has priority, so commands still use {options.cluster} here"),
             err=True,
         )

@@ -32,6 +32,7 @@ from provision.data.steps.expiry import Expire
 from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
 from provision.errors import DataError, UsageError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.threads import ThreadPool
 
@@ -64,7 +65,9 @@ def take_backup(
         show(items)
         if plain := backup.operation.cluster.declaration.plain_names:
             names = grouping.names(plain)
-            target.output.progress("", f"warning: a backup leaves out the plain machines: {names}")
+            target.output.progress(
+                "", Notice.warning(f"a backup leaves out the plain machines: {names}")
+            )
         return planned
 
     change_cluster(target, SwarmOperation, steps, complete=False, context=begin)
@@ -153,9 +156,11 @@ def restore(
     saved = {source for part in backup.parts("data") for source in part.paths}
     snapshot = observe.with_copies(operation, snapshot, saved)
     if backup.entry.cluster_id != cluster.store.read_identity():
-        operation.progress("warning: the backup is from another cluster, or from before a rebuild")
+        operation.progress(
+            Notice.warning("the backup is from another cluster, or from before a rebuild")
+        )
     for line in contents.left_out(item for item in backup.items() if _concerns(item, request)):
-        operation.progress(clean(f"warning: not saved, and so not restored: {line}"))
+        operation.progress(clean(Notice.warning(f"not saved, and so not restored: {line}")))
     planner = partial(plan_restore, backup=backup, request=request)
     return _planned(operation, snapshot, planner, Effect(Verb.REPLACE, Kind.PART, f"the {request}"))
 
@@ -187,7 +192,9 @@ def _latest(
                 return backup
             partial_ids.append(entry.id)
         if not named and (lacking or not names):
-            operation.progress(clean(f"note: skipped {entry}, which lacks {lacking or request}"))
+            operation.progress(
+                clean(Notice.note(f"skipped {entry}, which lacks {lacking or request}"))
+            )
         for part in backup.parts("data"):
             names |= {*(part.paths if request.volume else part.services)}
     if partial_ids:

@@ -18,6 +18,7 @@ from typing import IO, Any
 from provision.data.restic import Repository
 from provision.errors import DataError, UsageError
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 
 FORMAT = 2
 INDEX, MANIFEST, SWARM, CONSUL = "cluster.zip", "backup.json", "swarm.tar.gz", "consul.snap"
@@ -180,8 +181,10 @@ def _warn_of_future(repository: Repository, latest_first: Sequence[Entry]) -> No
     """Name the rival of a backup from the future. Up to 0.7.0, backups recorded no order."""
     if rival := next((entry for entry in latest_first if not entry.is_in_future), None):
         repository.progress(
-            f"warning: {latest_first[0]}, is dated in the future; unless this machine's clock is "
-            f"behind, `--backup {rival.id}` may be newer"
+            Notice.warning(
+                f"{latest_first[0]}, is dated in the future; unless this machine's clock is "
+                f"behind, `--backup {rival.id}` may be newer"
+            )
         )
 
 

@@ -36,6 +36,7 @@ from provision.machines.docker.engine import Engine, unusable_engine_error
 from provision.machines.docker.isolation import Isolation
 from provision.machines.docker.network import unused_subnets
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.report.command_output import CommandOutput
 from provision.report.record import Measurement
 from provision.terminal import clean
@@ -175,11 +176,13 @@ class _Drill:
         details = copy.details()
         details.insert(1, f"age of the data: {self._age // 3600} h {self._age // 60 % 60} min")
         if omitted := omitted - self._variables.keys():
-            details.append(f"note: the copy does not use {', '.join(sorted(omitted))}")
+            details.append(Notice.note(f"the copy does not use {', '.join(sorted(omitted))}"))
         if "pulled" not in manifest:
             details.append(
-                "warning: this backup does not list its public images, so services with such an "
-                "image cannot start in isolation; `provision cluster backup` takes one that does"
+                Notice.warning(
+                    "this backup does not list its public images, so services with such an image "
+                    "cannot start in isolation; `provision cluster backup` takes one that does"
+                )
             )
         details.append("the copy is removed in the end")
         images = manifest.get("pulled")
@@ -205,6 +208,10 @@ class _Drill:
     def note(self, text: str) -> None:
         self._moments.append(Moment(self._elapsed, clean(text)))
         self._on_moment(self._moments[-1])
+
+    def tell(self, notice: Notice) -> None:
+        """Add a warning or a note below the last moment."""
+        self.note(f"  {notice}")
 
     def report(self, ignored: Sequence[str]) -> RestoreReport:
         entry = self._backup.entry
@@ -295,7 +302,7 @@ class _Pull(Step[Rebuilding]):
                 try:
                     node_ssh.stream(cluster, node, command, root=True)
                 except MachineError as error:  # Its service fails the drill, unless it is ignored.
-                    self.drill.note(f"  warning: {node} cannot pull {image}: {error}")
+                    self.drill.tell(Notice.warning(f"{node} cannot pull {image}: {error}"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -316,7 +323,9 @@ class _Isolate(Step[Rebuilding]):
             raise MachineError("it may reach other machines, so nothing was restored")
         self.drill.isolation = isolation
         if not isolation.has_internal_network:
-            self.drill.note("  note: with this Engine, only the nodes' own firewalls isolate them")
+            self.drill.tell(
+                Notice.note("with this Engine, only the nodes' own firewalls isolate them")
+            )
 
 
 @dataclass(frozen=True)
@@ -334,5 +343,5 @@ class _JudgeServices(AwaitServices):
             drill.note(f"  healthy: {', '.join(drill.services) or 'none'}")
         except MachineError as error:
             drill.findings[HEALTHY] = [line.strip() for line in str(error).splitlines()]
-            drill.note("  note: use --ignore SERVICE for a service that needs other servers")
+            drill.tell(Notice.note("use --ignore SERVICE for a service that needs other servers"))
         return drill.services

@@ -15,6 +15,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.nodes.data import archives
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 
 HEARTBEAT, PATIENCE = 5.0, 300.0
@@ -113,7 +114,7 @@ class _Channel:
         if since is None or (seconds := time.monotonic() - since) < self._next_note:
             return
         self._next_note = 2 * seconds
-        line = f"note: the dump of {self._dump.service} has been silent for {seconds:.0f} s"
+        line = Notice.note(f"the dump of {self._dump.service} has been silent for {seconds:.0f} s")
         if not self._dump.timeout:
             line += "; deployments wait for this backup, and --dump-timeout sets a limit"
         self._progress(clean(line))

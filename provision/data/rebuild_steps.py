@@ -31,6 +31,7 @@ from provision.data import contents
 from provision.data.saved_cluster import SavedCluster
 from provision.data.workloads import Workloads
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.report.command_output import CommandOutput
 from provision.terminal import clean
 
@@ -67,7 +68,10 @@ class Rebuilding:
         return [
             str(self.backup.entry),
             *(f"{new} takes the place of {old}" for old, new in self.names.items() if old != new),
-            *(f"warning: the backup lacks {line}" for line in self.backup.manifest["missing"]),
+            *(
+                Notice.warning(f"the backup lacks {line}")
+                for line in self.backup.manifest["missing"]
+            ),
             *self.warn_of_unsaved(),
             *self.warn_of_obstacle(),
         ]
@@ -83,11 +87,11 @@ class Rebuilding:
 
     def warn_of_unsaved(self) -> Iterator[str]:
         for line in self.backup.not_saved():
-            yield clean(f"warning: not saved, and so not restored: {line}")
+            yield clean(Notice.warning(f"not saved, and so not restored: {line}"))
 
     def warn_of_obstacle(self) -> Iterator[str]:
         if self.obstacle:
-            yield f"warning: your stacks have to be deployed again, because {self.obstacle}"
+            yield Notice.warning(f"your stacks have to be deployed again, because {self.obstacle}")
 
     def record(self) -> None:
         progress = {"backup": self.backup.entry.id, "completed": self.completed}
@@ -236,7 +240,7 @@ class Finish(Step[Rebuilding]):
         rebuilding.bootstrap("consul", "swarm")
         for part, command in (("monitoring", "monitoring install"), ("registry", "image registry")):
             if store.secrets.with_name(f"{part}.yml").exists():
-                progress(f"warning: run `provision {command}` again for the new nodes")
+                progress(Notice.warning(f"run `provision {command}` again for the new nodes"))
         for line in (*rebuilding.warn_of_unsaved(), *rebuilding.warn_of_obstacle()):
             progress(line)
         if rebuilding.backup.entry.cluster != store.name:  # A copy gets backups of its own.

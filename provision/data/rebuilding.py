@@ -30,6 +30,7 @@ from provision.data.rebuild_steps import AwaitServices, Rebuilding, SetUp
 from provision.data.restic import Repository
 from provision.data.saved_cluster import SavedCluster, request_for, successors
 from provision.errors import UsageError
+from provision.notices import Notice
 from provision.report.command_output import CommandOutput
 
 START_TIMEOUT = 300.0
@@ -102,10 +103,12 @@ def rebuild(
         if saved.backup.entry.cluster != name:
             files, omitted = copied_settings.for_copy(saved)
             if omitted and is_new:
-                details.append(f"note: the copy does not use {', '.join(sorted(omitted))}")
+                details.append(Notice.note(f"the copy does not use {', '.join(sorted(omitted))}"))
             details.append(
-                "warning: the copy has the original's secrets and settings, and its services reach "
-                "the same servers; `provision drill restore` tries a backup in isolation"
+                Notice.warning(
+                    "the copy has the original's secrets and settings, and its services reach "
+                    "the same servers; `provision drill restore` tries a backup in isolation"
+                )
             )
         effects, files = list(rebuilding.effects(snapshot)), files if is_new else {}
         execution.context = rebuilding

@@ -27,6 +27,7 @@ from provision.cluster.nodes.data.last_backup import LastBackup, used_repositori
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.installing import how_to_install
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.terminal import clean
 
 OPEN_TIMEOUT = 300.0
@@ -169,7 +170,7 @@ def needs_creation(repository: Repository, store: ClusterStore, *, init: bool = 
             f"{vanished}, because no disk is mounted on {disk}",
             hint="mount its disk, or run `provision cluster backup --init` to create an empty one",
         )
-    repository.progress(f"warning: {vanished}; the new one has none of its backups")
+    repository.progress(Notice.warning(f"{vanished}; the new one has none of its backups"))
     return True
 
 
@@ -198,7 +199,9 @@ class Repository:
             try:
                 child.wait(min(OPEN_NOTE, OPEN_TIMEOUT))
             except subprocess.TimeoutExpired:
-                self.progress(f"note: waiting up to {OPEN_TIMEOUT:g} s for an answer of {self}")
+                self.progress(
+                    Notice.note(f"waiting up to {OPEN_TIMEOUT:g} s for an answer of {self}")
+                )
 
     def run(self, *arguments: str) -> bytes:
         """Return the output of a command. Remove stale locks in its way, and wait for others."""

@@ -32,6 +32,7 @@ from provision.data.steps.images import LoadImages, use_saved_images
 from provision.data.steps.placing import SetHomes, Switch, Tie, Unpack, add_mounts
 from provision.data.steps.waiting import SWAP_HINT, swapped_replicas
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.stacks.releases import History
 from provision.stacks.specs import Row, Spec
 from provision.terminal import clean
@@ -83,7 +84,7 @@ class Workloads:
             # A new machine may have its own, newer certificates.
             kept_sources = _present_read_only(part, copies.get(node, {}))
             for source in kept_sources:
-                operation.progress(clean(f"note: {node} keeps its own {source}"))
+                operation.progress(clean(Notice.note(f"{node} keeps its own {source}")))
             sources = [source for source in part.paths if source not in kept_sources]
             if sources:
                 Unpack(self._backup, part, node, sources).run(operation)
@@ -158,15 +159,15 @@ class Workloads:
                 continue
             old_host = old_hosts[0]
             if is_job(spec):
-                note = (
-                    f"note: the job {service} still names {old_host}, because an update would run "
+                note = Notice.note(
+                    f"the job {service} still names {old_host}, because an update would run "
                     f"it again; write {new_hosts[old_host]} in its file"
                 )
                 operation.progress(clean(note))
                 continue
             update(swarm.engine, "services", service, rename_hosts)
-            note = (
-                f"note: the constraints of service {service} now name {new_hosts[old_host]} for "
+            note = Notice.note(
+                f"the constraints of service {service} now name {new_hosts[old_host]} for "
                 f"{old_host}; change them in its file too"
             )
             operation.progress(clean(note))
@@ -220,17 +221,17 @@ class Workloads:
 
         warnings = {} if is_strict else self._tolerated_failures(startup)
         for warning in warnings.values():
-            operation.progress(clean(f"warning: service {warning}"))
+            operation.progress(clean(Notice.warning(f"service {warning}")))
         failed = [service for service in startup.unstable if service not in warnings]
         if failed:
             raise self._start_error(startup.swarm, failed)
 
         for service, health in startup.swarm.health.items():
             if health.missing and service not in startup.expected:
-                warning = f"warning: service {service} does not run, as at the backup"
+                warning = Notice.warning(f"service {service} does not run, as at the backup")
                 operation.progress(clean(warning))
         for line in swapped_replicas(observe(operation), startup.expected):
-            operation.progress(clean(f"warning: {line}; {SWAP_HINT}"))
+            operation.progress(clean(Notice.warning(f"{line}; {SWAP_HINT}")))
         return [service for service in startup.expected if service not in warnings]
 
     def _expected_services(self, swarm: Snapshot) -> list[str]:

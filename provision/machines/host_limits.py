@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from provision import processes
+from provision.notices import Notice
 
 INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
 INOTIFY_NEEDED = 1024
@@ -38,8 +39,8 @@ def raise_inotify(file: Path = INOTIFY) -> str | None:
             check=True,
         )
     except (OSError, subprocess.CalledProcessError):
-        return (
-            f"warning: fs.inotify.max_user_instances is {current}; nodes may fail to boot; "
+        return Notice.warning(
+            f"fs.inotify.max_user_instances is {current}; nodes may fail to boot; "
             f"run `sudo sysctl -w fs.inotify.max_user_instances={INOTIFY_NEEDED}`"
         )
     return f"raised fs.inotify.max_user_instances from {current} to {INOTIFY_NEEDED}"

@@ -23,6 +23,7 @@ from provision.machines.driver import (
 )
 from provision.machines.ssh_greeting import fingerprint
 from provision.machines.ssh_login import Attempt, UserSsh, place
+from provision.notices import Notice
 from provision.transport.openssh import split_arguments
 from provision.transport.target import check_names, split_jump
 
@@ -148,7 +149,7 @@ def _pin(
         if contact.is_known:
             return (key,), attempt
         remark = "pinned on first use; compare it with the server's"
-    progress(spec.name, f"note: host key {key.split()[0]} {fingerprint(key)} ({remark})")
+    progress(spec.name, Notice.note(f"host key {key.split()[0]} {fingerprint(key)} ({remark})"))
     return (key,), attempt
 
 

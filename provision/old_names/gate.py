@@ -16,6 +16,7 @@ from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Reach, Step
 from provision.machines.driver import Progress
+from provision.notices import Notice
 from provision.old_names.steps import FunctionStep, bound, function_step, with_dry_run
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
@@ -76,4 +77,4 @@ def settle(operation: Operation, *, check: bool) -> None:
         if work.finish and not check:
             work.finish(operation)
         else:
-            operation.progress(f"warning: {work}")
+            operation.progress(Notice.warning(str(work)))

@@ -19,6 +19,7 @@ from provision.cluster.swarm.upgrade import (
     available,
 )
 from provision.errors import UsageError
+from provision.notices import Notice
 from provision.old_names.gate import run_actions
 from provision.old_names.planners import machine_steps, plan_key, swarm_steps
 from provision.terminal import clean
@@ -75,7 +76,7 @@ def start_stopped(
     names = [name for name in services.stopped_services(view) if not only or name in only]
     for name in names:
         replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
-        progress(clean(f"note: started service {name} again"))
+        progress(clean(Notice.note(f"started service {name} again")))
     return bool(names)
 
 

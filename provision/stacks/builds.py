@@ -31,6 +31,7 @@ from provision.cluster.images.source import ImageSource, local_engine
 from provision.compose.build import Build
 from provision.errors import MachineError, ProvisionError, TaskFailed
 from provision.machines.places import cache_directory
+from provision.notices import Notice
 from provision.stacks.docker_client import client_environment
 
 _CLIENT_SETTING = re.compile(
@@ -198,7 +199,11 @@ def _lacks_frontend(engine: Engine, build: Build, progress: Callable[[str], None
     fault = ask_registry(engine, line[1]).fault
     if fault is None:
         return False
-    progress(f"warning: using the classic builder, because BuildKit needs {line[1]}: {fault.value}")
+    progress(
+        Notice.warning(
+            f"using the classic builder, because BuildKit needs {line[1]}: {fault.value}"
+        )
+    )
     return True
 
 
@@ -232,7 +237,7 @@ def _run_buildkit(
                 host=node,
                 hint="install Docker's buildx on this machine or on that node, and deploy again",
             ) from None
-        progress(f"warning: using the classic builder, because {reason}")
+        progress(Notice.warning(f"using the classic builder, because {reason}"))
         _run_classic(engine, node, build, name)
         return
     options, environment = client_arguments(build.args, _BUILDKIT, "")

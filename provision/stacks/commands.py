@@ -19,6 +19,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep
 from provision.compose.stack import Stack
 from provision.errors import ProvisionError
+from provision.notices import notices_in, rewrite_line
 from provision.stacks.executor import execute
 from provision.stacks.mounted_files import read_paths
 from provision.stacks.observe import observe, observe_builds
@@ -55,14 +56,14 @@ def deploy(
             partial(observe, request=request),
             partial(deployment.plan_deployment, request=request),
             options,
-            lambda line: progress(hide(line)),
+            lambda line: progress(rewrite_line(line, hide)),
             {tag: source for source in built.values() if source for tag in source.images},
             (lambda text: warn(hide(text))) if warn else None,
         )
     except ProvisionError as error:  # Docker's reasons and the logs of tasks can repeat values.
         error.message, error.hint = hide(error.message), error.hint and hide(error.hint)
         raise
-    warnings = [n.removeprefix("warning: ") for n in plan.notes if n.startswith("warning: ")]
+    warnings = [notice.message for notice in notices_in(plan.notes) if notice.is_warning]
     warnings += plan.image_warnings
     return stack.confidential.hide_result(stack_result(plan.actions, warnings, plan.diff, True))
 

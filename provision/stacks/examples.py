@@ -27,6 +27,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep, Step
 from provision.compose.stack import Stack
 from provision.errors import MachineError, ProvisionError, UsageError
+from provision.notices import Notice
 from provision.resources import resource
 from provision.stacks import commands, project
 from provision.stacks.example_images import APPLETS as APPLETS
@@ -116,12 +117,12 @@ class LoadImage(Step[Operation]):
         except (MachineError, UsageError) as error:
             if not self.spare:
                 raise
-            self.progress("", f"warning: cannot build {self.example.image}: {error.message}")
+            self.progress("", Notice.warning(f"cannot build {self.example.image}: {error.message}"))
             self.progress("", _old_build_warning(self.spare, error.hint or "deploy again later"))
 
 
 def _old_build_warning(image: str, fix: str) -> str:
-    return f"warning: {image} may be a Traefik with a known bypass of authentication; {fix}"
+    return Notice.warning(f"{image} may be a Traefik with a known bypass of authentication; {fix}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,7 +196,7 @@ def plan(
         if reason := _why_not_official(cluster, running):
             version = TRAEFIK_WHEEL.partition("==")[2]
             note = f"a third party's build of Traefik {version} replaces {OFFICIAL_TRAEFIK}"
-            progress("", f"note: {note}: {reason}")
+            progress("", Notice.note(f"{note}: {reason}"))
             spare = _earlier_traefik(cluster, running)
         else:
             image = OFFICIAL_TRAEFIK

@@ -15,6 +15,7 @@ from provision.cluster.executor.other_project import OtherProject, warn_of
 from provision.cluster.images.source import ImageSource
 from provision.cluster.steps.operation import convert_no_answer
 from provision.errors import TaskFailed
+from provision.notices import Notice
 from provision.stacks import observe
 from provision.stacks.nodes import Nodes
 from provision.stacks.planning.plan import Plan
@@ -74,7 +75,7 @@ def execute(
             if warn:
                 warn(clean(text))
             else:
-                show(f"warning: {text}")
+                show(Notice.warning(text))
         for note in plan.notes:
             show(note)
         if not options.check:

@@ -24,6 +24,7 @@ from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.names import add_name, push_mark, version_name
 from provision.cluster.placement.rules import allowed
 from provision.errors import ProvisionError
+from provision.notices import Notice
 from provision.stacks.nodes import Nodes
 from provision.stacks.planning.images import pinned_name
 from provision.stacks.specs import Row, image_of, repository, short_name
@@ -121,23 +122,29 @@ def image_for_forced_update(
     else:
         if builds:
             say(
-                f"warning: service {service} keeps its build, because its nodes do not all have "
-                f"the pushed {name}; run `provision image push {name}`, and repeat this command"
+                Notice.warning(
+                    f"service {service} keeps its build, because its nodes do not all have "
+                    f"the pushed {name}; run `provision image push {name}`, and repeat this command"
+                )
             )
         elif digest and not current.endswith(digest):
             say(
-                f"warning: service {service} keeps its image, although its registry has another "
-                f"{name}; add `--image {name}` to run that one"
+                Notice.warning(
+                    f"service {service} keeps its image, although its registry has another "
+                    f"{name}; add `--image {name}` to run that one"
+                )
             )
         return ""
     if image == current or (is_published and current.endswith(digest)):
         return ""
-    say(f"note: service {service} gets the pushed build of {name}, as {image}")
+    say(Notice.note(f"service {service} gets the pushed build of {name}, as {image}"))
     silent = [node for node in needed if node not in answers]
     if silent and not is_published:
         say(
-            f"warning: {', '.join(silent)} may lack that build, and does not answer; run "
-            f"`provision image push {name}` when it is back"
+            Notice.warning(
+                f"{', '.join(silent)} may lack that build, and does not answer; run "
+                f"`provision image push {name}` when it is back"
+            )
         )
     return image
 

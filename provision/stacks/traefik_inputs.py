@@ -9,6 +9,7 @@ from typing import Any
 
 from provision.errors import DataError
 from provision.located import parse_compose
+from provision.notices import Notice
 from provision.stacks.specs import Row
 from provision.text_files import decode, read_bytes
 
@@ -64,4 +65,4 @@ def describe_dropped_files(running: Row, environment: Mapping[str, str]) -> Iter
         target = config.get("File", {}).get("Name")
         name = _TARGETS.get(target)
         if name and not environment.get(name):
-            yield f"warning: {name} is no longer set, so Traefik stops using that file"
+            yield Notice.warning(f"{name} is no longer set, so Traefik stops using that file")

@@ -23,6 +23,7 @@ from provision.extras import install_command
 from provision.installed_ansible import ansible_program
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
+from provision.notices import Notice
 from provision.testing.tools import show
 
 ROLE_RECORD = "meta/.galaxy_install_info"
@@ -55,14 +56,14 @@ def install(
         _prepare(folder)
         problem = f"ansible-galaxy is missing: {install_command('ansible')}"
         if program := ansible_program("ansible-galaxy"):
-            show(f"note: installing the requirements in {shown} to {folder}")
+            show(Notice.note(f"installing the requirements in {shown} to {folder}"))
             problem = _download(program, text, folder, root, collections)
         if not problem:
             (folder / "complete").touch()
             return folder
     problem = re.sub(r"://[^/\s]*@", "://********@", problem)
     warning = f"cannot install the requirements in {shown}, so the test uses what is installed"
-    show(f"warning: {warning}: {problem}")
+    show(Notice.warning(f"{warning}: {problem}"))
     return folder
 
 

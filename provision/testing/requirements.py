@@ -16,6 +16,7 @@ from typing import Any
 from provision.errors import DataError
 from provision.installed_ansible import project_requirements
 from provision.located import load_yaml
+from provision.notices import Notice
 from provision.playbook.collections import DEFAULT_PATH, Collections
 from provision.testing import galaxy_cache
 from provision.testing.checkout import is_role
@@ -80,7 +81,11 @@ def _read(file: Path) -> list[_Requirement]:
         sections = content if isinstance(content, dict) else {"roles": content}
         roles = [*_with_included(_entries(sections.get("roles")))]
     except DataError as error:
-        show(f"warning: the requirements in {os.path.relpath(file)} are ignored: {error.message}")
+        show(
+            Notice.warning(
+                f"the requirements in {os.path.relpath(file)} are ignored: {error.message}"
+            )
+        )
         return []
     return [*map(_role, roles), *map(_collection, _entries(sections.get("collections")))]
 
@@ -131,8 +136,10 @@ def _compare_versions(file: Path, requirement: _Requirement, folder: Path) -> No
     version = _installed_version(folder)
     if version and not _satisfies(version, requirement.version):
         show(
-            f"warning: {os.path.relpath(file)} requires {requirement.name} {requirement.version}, "
-            f"but the test uses version {version} in {folder}; remove or update that folder"
+            Notice.warning(
+                f"{os.path.relpath(file)} requires {requirement.name} {requirement.version}, "
+                f"but the test uses version {version} in {folder}; remove or update that folder"
+            )
         )
 
 

@@ -23,6 +23,7 @@ from provision.cluster.rehearsal import differences, logins_watch
 from provision.errors import DataError, Location, ProvisionError
 from provision.inventory.rehearsal import Rehearsal
 from provision.inventory.vault import Vault
+from provision.notices import Notice
 from provision.report.ci_reports import junit_xml
 from provision.report.files import prepare, write_file
 from provision.report.record import CheckRecord, CommandRecord, Recorder
@@ -128,7 +129,7 @@ def own_folder(reports: Path, cluster: str) -> Iterator[Path]:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             reports /= cluster
-            show(f"note: another test is running, so reports go to {reports}")
+            show(Notice.note(f"another test is running, so reports go to {reports}"))
         except OSError:  # NFS cannot lock a folder.
             pass
         yield reports
@@ -378,7 +379,7 @@ def play(
     tasks = [t for t in tasks_of(recorder) if any(o.host in (nodes or ()) for o in t.outcomes)]
     work = [t for t in tasks if t.module not in NO_WORK]
     if work and all(o.status is Status.SKIPPED for task in work for o in task.outcomes):
-        show(f"warning: {trial.title} has skipped every task")
+        show(Notice.warning(f"{trial.title} has skipped every task"))
     # ansible-playbook counts a run that has tested nothing as a success.
     if trial.needs_nodes and nodes and not work:
         raise failure(

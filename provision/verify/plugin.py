@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from provision.access.view import ClusterView, Finding
-from provision.deprecation import warn
+from provision.deprecation import is_deprecation, warn
 from provision.errors import ProvisionError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify.backend import NodeBackend
 from provision.verify.checks.base import Check
@@ -97,7 +98,7 @@ def _is_substitute(item: pytest.Item) -> bool:
 def _show_deprecations(report: pytest.TestReport | pytest.CollectReport) -> None:
     """Print the warnings about old spellings that pytest has captured with a test's output."""
     lines = report.capstderr.splitlines(keepends=True)
-    sys.stderr.writelines(line for line in lines if re.match("warning: `.+` is deprecated", line))
+    sys.stderr.writelines(filter(is_deprecation, lines))
 
 
 class VerifyPlugin:
@@ -205,14 +206,14 @@ class VerifyPlugin:
 
     def _warn(self, node: pytest.Item | pytest.Collector, text: str) -> None:
         """Warn once about a file, after the collection or in pytest's own summary."""
-        line = clean(f"warning: {shown_path(node.path)}: {text}\n")
+        line = clean(Notice.warning(f"{shown_path(node.path)}: {text}"))
         if line not in self._warnings:
             self._warnings.append(line)
             if node.config.pluginmanager.has_plugin("warnings"):
                 node.warn(pytest.PytestWarning(text))
 
     def pytest_collection_finish(self) -> None:
-        sys.stderr.writelines(self._warnings)
+        sys.stderr.writelines(f"{warning}\n" for warning in self._warnings)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None, Any, Any]:

@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 
 from provision import grouping
+from provision.notices import Notice
 from provision.terminal import clean, quantity
 from provision.verify.configuration import Configuration, find_configuration
 from provision.verify.configured_plugins import keep_tests
@@ -49,7 +50,9 @@ class ProjectTests:
         self._with_tests: set[Path] = set()
         self._skipped: set[Path] = set()
         if configuration.problem:
-            self._messages.append(f"warning: ignoring {self._source}: {configuration.problem}")
+            self._messages.append(
+                Notice.warning(f"ignoring {self._source}: {configuration.problem}")
+            )
         self._named = [str(path).partition("::")[2] for path in paths]
         left_out = {path: configuration.left_out(path) for path in self._paths}
         if emptied := [p for p in self._paths if left_out[p] and not configuration.files_in(p)]:
@@ -72,7 +75,7 @@ class ProjectTests:
         return {*files, *self._paths}
 
     def _note(self, tests: str) -> None:
-        self._messages.append(f"note: {self._source} leaves out {tests}")
+        self._messages.append(Notice.note(f"{self._source} leaves out {tests}"))
 
     def pytest_sessionstart(self, session: pytest.Session) -> None:
         keep_tests(session, self.imports.plugins, self._usual_files, self._always_runs)
@@ -112,7 +115,7 @@ class ProjectTests:
         result = yield
         if dropped := {*named} - {*items}:
             checks = grouping.names(sorted(item.name for item in dropped))
-            self._messages.append(f"note: a conftest.py leaves out the built-in {checks}")
+            self._messages.append(Notice.note(f"a conftest.py leaves out the built-in {checks}"))
         tests = self._tests_to_run(session, [item for item in items if item.path.parent != SUITE])
         self._with_tests.update(item.path for item in tests)
         items[:] = [*(item for item in builtin if item not in dropped), *tests]
@@ -148,7 +151,7 @@ class ProjectTests:
         try:
             matching = set(_selected_by_pytest(session, items))
         except pytest.UsageError as error:
-            self._messages.append(f"warning: ignoring -k and -m in {self._source}: {error}")
+            self._messages.append(Notice.warning(f"ignoring -k and -m in {self._source}: {error}"))
             matching = set(items)
         finally:
             options.keyword, options.markexpr = given
@@ -169,15 +172,19 @@ class ProjectTests:
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         for name, reason in self.imports.failed_plugins.items():
-            self._messages.append(f"warning: ignoring -p {name} in {self._source}: {reason}")
+            self._messages.append(Notice.warning(f"ignoring -p {name} in {self._source}: {reason}"))
         if conftest := self.imports.failed_conftest:
-            self._messages.append(f"warning: ignoring {shown_path(conftest)}: its import fails")
+            self._messages.append(
+                Notice.warning(f"ignoring {shown_path(conftest)}: its import fails")
+            )
         has_results = bool(session.items or self._skipped)  # Otherwise, an error follows.
         if has_results and not session.testsfailed:
             patterns = " or ".join(self.configuration.get("python_files"))
             for path in filter(self._is_empty, dict.fromkeys(self._paths)):
                 hint = f"; test files are named {patterns}" if path.is_dir() else ""
-                self._messages.append(f"warning: there are no tests in {shown_path(path)}{hint}")
+                self._messages.append(
+                    Notice.warning(f"there are no tests in {shown_path(path)}{hint}")
+                )
         sys.stderr.writelines(clean(f"{message}\n") for message in self._messages)
         # Fixtures find the project's files through `rootpath`, which has no setter. --rootdir
         # would also change the names of the tests in JUnit reports.

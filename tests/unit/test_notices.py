@@ -31,6 +31,7 @@ def test_a_copy_keeps_the_fields(duplicate):
 def test_cleaning_and_rewriting_keep_the_severity():
     assert fields(clean(Notice.note("a\x1b[31mb"))) == (Severity.NOTE, "ab")
     assert fields(rewrite_line(Notice.note("a"), str.upper)) == (Severity.NOTE, "A")
+    assert fields(Notice.note("a") + "; b") == (Severity.NOTE, "a; b")
     assert rewrite_line("a", str.upper) == "A"
     assert Notice.warning("full").about("node1") == "warning: node1: full"
     assert Notice.warning("full").about("") == "warning: full"

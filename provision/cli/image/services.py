@@ -14,6 +14,7 @@ from provision.cli.operation import gated, open_cluster
 from provision.cli.output import progress, steps
 from provision.cli.shape_options import pairs
 from provision.errors import UsageError
+from provision.notices import Notice
 from provision.terminal import clean
 
 
@@ -84,8 +85,8 @@ def push(
         nodes = [result.node for result in results if result.error is None]
         for name, services in record_push(cluster, contents, nodes, check=check).items():
             how = "with `--resolve-image always`" if to_registry else "again"
-            note = (
-                f"note: the earlier build of {name} stays in use by {', '.join(services)}; deploy "
+            note = Notice.note(
+                f"the earlier build of {name} stays in use by {', '.join(services)}; deploy "
                 f"the stack {how}, or run `provision docker service update --force SERVICE`"
             )
             # Scripts read the summary from the last line of the standard output.

@@ -28,6 +28,7 @@ from provision.cluster.commands.throwaway import throwaway
 from provision.cluster.project import project_folders, workspace
 from provision.errors import EXIT_ABORTED, ProvisionError, UsageError
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.report import changes
 from provision.report.files import prepare, write_file
 from provision.terminal import clean
@@ -290,5 +291,5 @@ def _publish(report: changes.ChangeReport, folder: Path) -> None:
     for sign, line in changes.terminal_lines(report):
         click.secho(line, fg=_COLORS.get(sign), bold=not sign or None)
     for remark in report.remarks:
-        click.echo(clean(f"note: {remark}"))
+        click.echo(clean(Notice.note(remark)))
     click.secho(clean(report.summary), bold=True)

@@ -48,6 +48,7 @@ from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.releases import DEFAULT_RELEASE, is_codename
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.resources import resource
 from provision.runner.events import Subscriber
 from provision.threads import ThreadPool
@@ -80,8 +81,8 @@ _SOURCES = (("playbooks", "install.yml"), ("images", "node", "forget-identity.sh
 _IGNORED = re.compile(r"^README|^\.|(^|/)(__pycache__/|\.DS_Store$)|(~|\.swp)$")
 _MEMORY = 2048
 _FALLBACK_SUFFIX = "-fallback"
-_UNBAKED_WARNING = (
-    "warning: the project's copy of a role failed on the temporary node, which has no cluster and "
+_UNBAKED_WARNING = Notice.warning(
+    "the project's copy of a role failed on the temporary node, which has no cluster and "
     "none of its settings; the software is installed on each node instead"
 )
 _PROBE_ATTEMPTS, _PROBE_TIMEOUT = 3, 10

@@ -37,6 +37,7 @@ from provision.machines.docker.driver import DockerDriver
 from provision.machines.driver import Driver, Machine, Progress
 from provision.machines.registry import driver_names, get_driver
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.transport.pool import SessionPool
 
 
@@ -180,7 +181,7 @@ def _read_inventories(cluster: Cluster, progress: Progress) -> None:
         if any("consul_data_dir" in node.inventory_variables for node in nodes):
             error.hint = f"{error.hint}; --forget removes only this workspace's files"
             raise
-        progress("", f"warning: continuing without the inventory: {error.message}")
+        progress("", Notice.warning(f"continuing without the inventory: {error.message}"))
         cluster.declaration = cluster.declaration.with_nodes(
             dataclasses.replace(node, inventory="", inventory_variables=()) for node in nodes
         )

@@ -34,6 +34,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.swarm.plans import before_upgrade
 from provision.cluster.swarm.upgrade import locked_by_restart
+from provision.notices import Notice
 
 
 class Evacuation(Protocol):
@@ -172,7 +173,7 @@ def upgrade(
         planned = upgrade_plan.plan(snapshot.cluster, snapshot.systems, snapshot.failing, work)
         omissions[:] = upgrade_plan.omissions(snapshot.systems)
         for line in omissions:
-            operation.progress(f"warning: {line}")
+            operation.progress(Notice.warning(line))
         if not planned and omissions:
             operation.progress("this command has no updates to install, and no reboot is needed")
         elif not planned:

@@ -29,6 +29,7 @@ from provision.cluster.swarm import autolock, overlay_repair
 from provision.cluster.swarm.restart import resume, unlock_and_repair
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import MachineState
+from provision.notices import Notice
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.verify.checks import consul, consul_security, services, swarm
 from provision.verify.checks.base import Check
@@ -254,7 +255,7 @@ def _unlock_others(operation: Operation, failed: Collection[str]) -> None:
         if Quorum("managers", votes).tolerated >= 0:
             autolock.unlock(operation)
     except ProvisionError as error:  # It must not hide why Docker has failed.
-        operation.progress(f"warning: {error}")
+        operation.progress(Notice.warning(str(error)))
 
 
 def _start_consul(operation: Operation, members: Collection[str]) -> None:

@@ -32,6 +32,7 @@ from provision.cluster.steps.common import RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.runner.events import Subscriber
 
 DEFAULT_IMAGE = "provision-registry:2"
@@ -95,7 +96,7 @@ def run(
         registry = _declare(execution.cluster, node, host, port, image)
         answering_manager(execution.operation(Operation).view)  # The registry needs a swarm.
         if reason := _why_not_packed(execution.cluster, registry):
-            progress("", f"note: {registry.node} has to pull {OFFICIAL_IMAGE}: {reason}")
+            progress("", Notice.note(f"{registry.node} has to pull {OFFICIAL_IMAGE}: {reason}"))
             registry = replace(registry, image=OFFICIAL_IMAGE)
         has_run = variables_file(execution.store).exists()
         old = registry_of(execution.cluster) if has_run else registry

@@ -21,6 +21,7 @@ from provision.cluster.swarm import autolock, restart
 from provision.cluster.swarm.install import configure
 from provision.cluster.swarm.state import read_identity
 from provision.errors import MachineError, ProvisionError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify.checks import deliberate, programs
 from provision.verify.checks.programs import Trouble
@@ -61,8 +62,10 @@ def start_failed(operation: Operation, program: str, start: Collection[str] = ()
             for node in set(expired) - set(renew(operation, expired)):
                 todo = [(t, "rejoin" if t.node == node else cure) for t, cure in todo]
                 operation.progress(
-                    f"warning: {node.name}: no manager has the key to renew its swarm certificate; "
-                    "without a quorum, replace swarm/certificates/swarm-node.crt yourself"
+                    Notice.warning(
+                        f"{node.name}: no manager has the key to renew its swarm certificate; "
+                        "without a quorum, replace swarm/certificates/swarm-node.crt yourself"
+                    )
                 )
         # Decide for all nodes first, because each start can change who has a quorum.
         for trouble, paths in [(t, _obstacles(operation, t, cure)) for t, cure in todo]:
@@ -71,7 +74,7 @@ def start_failed(operation: Operation, program: str, start: Collection[str] = ()
         if names := [trouble.node.name for trouble, _ in todo if _needs_install(trouble)]:
             configure(operation, "docker" if program == "docker" else "install", names)
     for trouble in (trouble for trouble in troubles if trouble.obstacle):
-        operation.progress(f"warning: {trouble.obstacle}")
+        operation.progress(Notice.warning(str(trouble.obstacle)))
     return troubles
 
 
@@ -179,4 +182,4 @@ def _restart(operation: Operation, trouble: Trouble, paths: Sequence[str]) -> No
         )
     arguments = trouble.program, addresses, list(trouble.files), list(paths), trouble.reason
     for note in operation.view.call(node, health.restart, *arguments, action="repair its files"):
-        operation.progress(clean(f"warning: {node.name}: a damaged file was {note}"))
+        operation.progress(clean(Notice.warning(f"{node.name}: a damaged file was {note}")))

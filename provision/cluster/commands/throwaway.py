@@ -23,6 +23,7 @@ from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.errors import MachineError, ProvisionError
 from provision.machines.filelock import file_lock
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.terminal import clean
 
 _OTHER_SERVERS = ("consul_statsd_address", "docker_cluster_store", *ADDRESS_VARIABLES)
@@ -108,11 +109,12 @@ def _remove_abandoned(workspace: Path, kind: str) -> None:
             is_abandoned = os.path.sameopenfile(seen.fileno(), locked)
             try:
                 if is_abandoned and store.directory.exists():
-                    sys.stderr.write(f"note: removing cluster {store.name} of a killed {kind}\n")
+                    note = Notice.note(f"removing cluster {store.name} of a killed {kind}")
+                    sys.stderr.write(f"{note}\n")
                     _remove(store)
                 end_lease(store)
             except MachineError as error:
-                sys.stderr.write(clean(f"warning: {error.message}; {error.hint}") + "\n")
+                sys.stderr.write(clean(Notice.warning(f"{error.message}; {error.hint}")) + "\n")
 
 
 @contextmanager

@@ -21,6 +21,7 @@ from provision.cluster.credentials import consul_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.errors import MachineError, Unreachable
 from provision.machines.driver import ENGINE_PORT
+from provision.notices import Notice
 
 Address = tuple[str, int]
 
@@ -92,7 +93,8 @@ def to_print(cluster: Cluster, node: str, port: int) -> Address:
             or needs_tunnel
         ):
             raise
-        sys.stderr.write(f"warning: {node} does not answer at this address: {error.message}\n")
+        warning = Notice.warning(f"{node} does not answer at this address: {error.message}")
+        sys.stderr.write(f"{warning}\n")
         return cluster.endpoints[node].at(port)
 
 

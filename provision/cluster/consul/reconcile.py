@@ -17,6 +17,7 @@ from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.steps.step import Step
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.verify.checks import consul_api
 from provision.verify.checks.consul_catalog import read_mismatches
 from provision.waiting import attempts
@@ -147,7 +148,7 @@ class Reconcile(Step[Operation]):
         except MachineError as error:
             if not self.only_warns:
                 raise
-            operation.progress(f"warning: {error.message}; {error.hint}")
+            operation.progress(Notice.warning(f"{error.message}; {error.hint}"))
 
 
 def summary(findings: Sequence[Finding]) -> list[str]:

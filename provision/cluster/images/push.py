@@ -25,6 +25,7 @@ from provision.cluster.images.names import add_name, plain_name, version_name
 from provision.cluster.images.source import ImageSource, registry_digest, source_on_managers
 from provision.cluster.survey.answers import meets
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
+from provision.notices import Notice
 from provision.threads import ThreadPool
 
 LineProgress = Callable[[str, str], None]
@@ -163,7 +164,7 @@ def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
             results = [Pushed(node, "failed", error=error) for node in nodes]
         for result in results:
             if result.error:
-                progress(result.node, f"warning: cannot copy image {image}: {result.error}")
+                progress(result.node, Notice.warning(f"cannot copy image {image}: {result.error}"))
             else:
                 _copy_plain_name(cluster, source, result.node)
         if any(result.outcome == "loaded" for result in results):
@@ -227,7 +228,9 @@ def _mark(
                     add_name(engine, name, version)
                 cpu = (find_image(engine, name) or {}).get("Architecture")
                 if cpu and cpu != (own := engine.get("/version").get("Arch", cpu)):
-                    progress(result.node, f"warning: {name} is for {cpu}, but this node is {own}")
+                    progress(
+                        result.node, Notice.warning(f"{name} is for {cpu}, but this node is {own}")
+                    )
     except (Unreachable, TaskFailed) as error:
         return Pushed(result.node, "failed", error=error)
     return result

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from provision.notices import Notice
 from provision.terminal import clean
 
 
@@ -105,4 +106,4 @@ class Effect:
 _FUTURE = {Verb.DELETE: "be deleted", Verb.REPLACE: "be replaced", Verb.KEEP: "be kept"}
 
 
-RESTART_NOTE = "note: a restart of Docker also starts services that stopped with their node"
+RESTART_NOTE = Notice.note("a restart of Docker also starts services that stopped with their node")

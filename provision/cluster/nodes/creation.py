@@ -24,6 +24,7 @@ from provision.machines.driver import (
 )
 from provision.machines.places import FACTS
 from provision.machines.proxies import download_proxies, is_on_loopback
+from provision.notices import Notice
 from provision.runner.fact_cache import FactFiles
 
 
@@ -137,7 +138,9 @@ def _save_proxies(cluster: Cluster, progress: Progress) -> None:
     if proxies is None:
         return
     if any(is_on_loopback(url) for name, url in proxies.items() if name != "no_proxy"):
-        progress("", "warning: nodes use no proxy, because they cannot reach one on localhost")
+        progress(
+            "", Notice.warning("nodes use no proxy, because they cannot reach one on localhost")
+        )
         proxies = {}
     path = cluster.store.secrets.with_name("proxies.yml")
     if proxies or path.exists():

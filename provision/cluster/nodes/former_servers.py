@@ -19,6 +19,7 @@ from provision.cluster.survey.effects import of_ended_tasks, volume_effect, volu
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import ProvisionError
 from provision.machines.driver import ENGINE_PORT, Progress
+from provision.notices import Notice
 from provision.transport.session import Sessions
 from provision.verify.checks import consul_api
 
@@ -143,8 +144,10 @@ class Departure:
         for name, why in failed.items():
             progress(
                 name,
-                f"warning: the server still belongs to the cluster ({why}); `provision cluster "
-                "reclaim` with its address manages it again",
+                Notice.warning(
+                    f"the server still belongs to the cluster ({why}); `provision cluster "
+                    "reclaim` with its address manages it again"
+                ),
             )
         for name in names:
             self._warn_of_lost_keys(self.survey.nodes[name], progress)
@@ -160,8 +163,10 @@ class Departure:
             title, command = _LEFTOVERS[part]
             progress(
                 name,
-                f"warning: {title} was not stopped and keeps its data, because it does not answer "
-                f"or has members outside of this cluster; `{command}` on the server stops it",
+                Notice.warning(
+                    f"{title} was not stopped and keeps its data, because it does not answer "
+                    f"or has members outside of this cluster; `{command}` on the server stops it"
+                ),
             )
         return bool(parts)
 
@@ -178,13 +183,17 @@ class Departure:
                     cluster, ["docker_release"], sessions=sessions, variables=variables, limit=group
                 )
             except ProvisionError as error:
-                progress("", f"warning: Docker's configuration was not restored: {error.message}")
+                progress(
+                    "", Notice.warning(f"Docker's configuration was not restored: {error.message}")
+                )
         for name in busy:
             if self.survey.nodes[name].engine == "running":
                 progress(
                     name,
-                    f"warning: Docker is in use and was not restarted, so port {ENGINE_PORT} stays "
-                    "open until you run `systemctl restart docker.socket docker` on the server",
+                    Notice.warning(
+                        f"Docker is in use and was not restarted, so port {ENGINE_PORT} stays "
+                        "open until you run `systemctl restart docker.socket docker` on the server"
+                    ),
                 )
 
     def _warn_of_lost_keys(self, node: NodeSurvey, progress: Progress) -> None:
@@ -193,14 +202,18 @@ class Departure:
         if self._stays_in_swarm(node) and (settings or {}).get("AutoLockManagers"):
             progress(
                 node.name,
-                "warning: the swarm has autolock; run `docker swarm unlock-key` on the server and "
-                "save the key before Docker restarts",
+                Notice.warning(
+                    "the swarm has autolock; run `docker swarm unlock-key` on the server and "
+                    "save the key before Docker restarts"
+                ),
             )
         if self._keeps_consul(node) and node.owner.get("consul"):
             progress(
                 node.name,
-                "note: Consul keeps running; its gossip key and tokens are in "
-                "/etc/consul.d/consul.hcl on the Consul servers",
+                Notice.note(
+                    "Consul keeps running; its gossip key and tokens are in "
+                    "/etc/consul.d/consul.hcl on the Consul servers"
+                ),
             )
 
     def _leavers(self, part: str) -> str:

@@ -23,6 +23,7 @@ from provision.cluster.survey.effects import of_power_off
 from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.install import configure
 from provision.errors import ProvisionError, UsageError
+from provision.notices import Notice
 
 
 @dataclass(frozen=True)
@@ -86,13 +87,15 @@ class Start(_MachineStep):
         for grant in Grants(cluster.store).all():
             if grant.revoked:
                 operation.progress(
-                    f"warning: {grant.name} may still have access to {', '.join(self.names)}; run "
-                    f"`provision cluster revoke {grant.name}` again"
+                    Notice.warning(
+                        f"{grant.name} may still have access to {', '.join(self.names)}; run "
+                        f"`provision cluster revoke {grant.name}` again"
+                    )
                 )
         try:
             issued = docker_tls.ensure(cluster).servers
         except UsageError as error:  # Only running machines can get a new authority.
-            operation.progress(f"warning: {error.message}; {error.hint}")
+            operation.progress(Notice.warning(f"{error.message}; {error.hint}"))
             issued = ()
         raise_failures(failures, "could not be started")
         if renewed := [name for name in self.names if name in issued]:

@@ -26,6 +26,7 @@ from provision.cluster.survey.restart import departures, services_with_data
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.cluster.swarm.restart_steps import FinishRestarts
 from provision.errors import MachineError, UsageError
+from provision.notices import Notice
 
 Plan = list[Step[Operation]]
 
@@ -250,14 +251,18 @@ def plan_stop(snapshot: Snapshot, names: Sequence[str], *, kill: bool = False) -
             details = f"it waits for {', '.join(data[service])}" if service in data else ""
             expected += [Effect(verb, Kind.SERVICE, service, node.name, details)]
     notes = [
-        f"warning: service {service} may not start again, because its restart condition is not "
-        f"'any'; `provision docker service update --force {service}` starts it"
+        Notice.warning(
+            f"service {service} may not start again, because its restart condition is not "
+            f"'any'; `provision docker service update --force {service}` starts it"
+        )
         for service in sorted(finishing)
     ]
     if not survey.manager and (at_risk := {s for node in nodes for s in services_with_data(node)}):
         notes.append(
-            "warning: no manager answers, so these services may start on other nodes than their "
-            f"data: {', '.join(sorted(at_risk))}"
+            Notice.warning(
+                "no manager answers, so these services may start on other nodes than their "
+                f"data: {', '.join(sorted(at_risk))}"
+            )
         )
     expected += [
         *of_power_off(survey, names),

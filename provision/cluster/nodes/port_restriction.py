@@ -29,6 +29,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.survey.network import data_path_port
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import Progress
+from provision.notices import Notice
 from provision.transport.session import Sessions
 
 SWITCH, SOURCES = "cluster_restrict_ports", "cluster_allow_from"
@@ -163,9 +164,11 @@ def apply(
         )
     if outdated:
         state = "are restricted to its nodes" if any(outdated.values()) else "are open again"
-        progress("", f"note: the cluster's ports {state}")
+        progress("", Notice.note(f"the cluster's ports {state}"))
         for name in current.silent:
-            progress(name, "warning: it keeps its old port rules until the next `provision up`")
+            progress(
+                name, Notice.warning("it keeps its old port rules until the next `provision up`")
+            )
 
 
 def remove(
@@ -178,8 +181,10 @@ def remove(
     for finding in findings:
         progress(
             finding.node,
-            f"warning: it {finding.problem} ({finding.reason}); if it has one, run `systemctl "
-            f"disable {SERVICE}; nft delete table {TABLE}` on it",
+            Notice.warning(
+                f"it {finding.problem} ({finding.reason}); if it has one, run `systemctl "
+                f"disable {SERVICE}; nft delete table {TABLE}` on it"
+            ),
         )
 
 
@@ -189,7 +194,9 @@ def follow_removal(cluster: Cluster, sessions: Sessions, progress: Progress) -> 
         survey = look_at_machines(cluster, sessions, parts=["network"], disks=())
         apply(cluster, sessions, progress, survey)
     except ProvisionError as error:
-        progress("", f"warning: {error.message}; run `provision up` to update the port rules")
+        progress(
+            "", Notice.warning(f"{error.message}; run `provision up` to update the port rules")
+        )
 
 
 def _install_nft(cluster: Cluster, sessions: Sessions, name: str) -> str:

@@ -27,6 +27,7 @@ from provision.errors import UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.docker.limits import require_memory
 from provision.machines.driver import Machine, MachineState, Progress, ResizingDriver
+from provision.notices import Notice
 from provision.transport.session import Sessions
 from provision.verify.checks.base import Check
 from provision.waiting import attempts
@@ -131,7 +132,7 @@ class Resize(Step[Operation]):
         operation.progress(f"{self.node}: starting with its new size")
         cluster.start_machine(self.node)
         cluster.save()
-        operation.progress(f"note: {self.node}: resized")
+        operation.progress(Notice.note(f"{self.node}: resized"))
 
 
 def apply_with_restarts(

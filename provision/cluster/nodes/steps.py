@@ -22,6 +22,7 @@ from provision.cluster.swarm import overlay_repair
 from provision.cluster.swarm.drain import apply_availability, drain, look_at
 from provision.errors import MachineError
 from provision.machines.driver import Progress
+from provision.notices import Notice
 from provision.terminal import clean
 
 
@@ -154,8 +155,10 @@ class Pin(NodeStep):
         for service, hosts in self.homes.items():
             operation.progress(
                 clean(
-                    f"note: service {service} is constrained to its data on {', '.join(hosts)} "
-                    "until it runs again; this replaces the version that a rollback returns to"
+                    Notice.note(
+                        f"service {service} is constrained to its data on {', '.join(hosts)} "
+                        "until it runs again; this replaces the version that a rollback returns to"
+                    )
                 )
             )
 

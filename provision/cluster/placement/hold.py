@@ -15,6 +15,7 @@ from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify.checks.swarm import HOLD_LABEL
 from provision.waiting import attempts
@@ -76,7 +77,9 @@ def pause(operation: Operation, manager: Node, identity: str, rivals: Collection
     for entry in active:
         change(operation, manager, entry.id, availability="pause", labels={HOLD_LABEL: identity})
     if active:
-        operation.progress(f"note: {names_of(active)}: paused, so that tasks wait for their node")
+        operation.progress(
+            Notice.note(f"{names_of(active)}: paused, so that tasks wait for their node")
+        )
 
 
 def release(operation: Operation, manager: Node, identity: str) -> None:
@@ -90,7 +93,7 @@ def release(operation: Operation, manager: Node, identity: str) -> None:
             operation, manager, entry.id, availability=availability, labels_to_remove=[HOLD_LABEL]
         )
     if held:
-        operation.progress(f"note: {names_of(held)}: no longer paused")
+        operation.progress(Notice.note(f"{names_of(held)}: no longer paused"))
 
 
 def awaited(entries: Sequence[Member]) -> list[Member]:

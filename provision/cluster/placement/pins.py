@@ -22,6 +22,7 @@ from provision.cluster import journal
 from provision.cluster.placement.rules import PIN, pin_of, pinned, unpinned
 from provision.cluster.placement.updates import amend, update
 from provision.cluster.steps.operation import Operation
+from provision.notices import Notice
 from provision.terminal import clean, quantity
 from provision.verify.checks.base import Check
 from provision.waiting import attempts
@@ -164,16 +165,20 @@ def _unpinned_message(service: str, homes: Counter[str], running: Counter[str]) 
     """Return where a service runs again, or a warning if a host has fewer tasks than before."""
     short_hosts = ", ".join(homes - running)
     if short_hosts:
-        return clean(f"warning: service {service} runs fewer tasks than before on {short_hosts}")
+        return clean(
+            Notice.warning(f"service {service} runs fewer tasks than before on {short_hosts}")
+        )
     return clean(f"service {service} runs with its data on {', '.join(sorted(running))}")
 
 
 def _still_pinned_warning(service: SwarmService) -> str:
     nodes = ", ".join(pin_of(service.spec)["homes"])
     return clean(
-        f"warning: service {service.name} does not run yet, and stays constrained to its data on "
-        f"{nodes}; run `provision docker service ps --no-trunc {service.name}` to see why, and "
-        "`provision bootstrap swarm` to remove the constraints once it runs"
+        Notice.warning(
+            f"service {service.name} does not run yet, and stays constrained to its data on "
+            f"{nodes}; run `provision docker service ps --no-trunc {service.name}` to see why, and "
+            "`provision bootstrap swarm` to remove the constraints once it runs"
+        )
     )
 
 

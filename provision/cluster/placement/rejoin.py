@@ -31,6 +31,7 @@ from provision.cluster.placement.homes import record
 from provision.cluster.placement.updates import replace_tasks, set_labels
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.answers import meets
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -97,7 +98,7 @@ def _restore_user_labels(operation: Operation, node: str, labels: Mapping[str, s
     for key in undeclared_keys:
         risk = _risk_of_label(operation, homes, node, key)
         if risk:
-            warning = f"warning: {node} stays without its label {key}, because {risk}"
+            warning = Notice.warning(f"{node} stays without its label {key}, because {risk}")
             operation.progress(clean(warning))
         else:
             safe_labels[key] = labels[key]
@@ -270,7 +271,7 @@ def warn_of_waiting(operation: Operation) -> bool:
     """Name the services that wait for their data, and return whether there are any."""
     findings = Homes.read(operation.view).waiting(operation.view)
     for finding in findings.values():
-        operation.progress(f"warning: {finding}")
+        operation.progress(Notice.warning(str(finding)))
     return bool(findings)
 
 

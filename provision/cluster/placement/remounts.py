@@ -20,6 +20,7 @@ from provision.cluster.journal import REMOUNT
 from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, replace_tasks, update
 from provision.cluster.steps.operation import Operation
+from provision.notices import Notice
 from provision.terminal import clean
 
 _RESTART_TIMEOUT = 120
@@ -118,7 +119,7 @@ def _restart_if_running(operation: Operation, container: _Container) -> None:
         if is_running:
             engine.post(f"/containers/{segment(container.id)}/restart")
     except NoAnswer as error:
-        operation.progress(clean(f"warning: {error}; it may still see the previous files"))
+        operation.progress(clean(Notice.warning(f"{error}; it may still see the previous files")))
 
 
 def _scaled(spec: dict[str, Any], old: int, new: int) -> dict[str, Any]:

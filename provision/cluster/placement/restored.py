@@ -14,6 +14,7 @@ from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Service, Survey
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -46,7 +47,7 @@ def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: dat
         holders = [name for name in survey.nodes if _had_data(before, survey, name, service, data)]
         homes = choose_homes(places, holders)
         for line in warnings(service.name, data, places, homes, holders):
-            operation.progress(clean(f"warning: {line}"))
+            operation.progress(clean(Notice.warning(line)))
         if homes:
             tasks_per_host = {host_names[name]: count for name, count in homes.items()}
             homes_by_service[service.name] = tasks_per_host

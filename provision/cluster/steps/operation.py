@@ -19,6 +19,7 @@ from provision.cluster.steps import ownership
 from provision.cluster.steps.playbooks import run_playbooks
 from provision.errors import MachineError
 from provision.machines.driver import Progress
+from provision.notices import Notice
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
@@ -201,7 +202,7 @@ class Operation:
                 )
 
     def _note(self, line: str) -> None:
-        self.progress(f"note: {line}")
+        self.progress(Notice.note(line))
 
     def run(self, node: Node, script: str, *, stdin: str = "") -> str:
         """Run a shell script as root, for programs of earlier releases. Raises MachineError."""

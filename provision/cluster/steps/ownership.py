@@ -28,6 +28,7 @@ from provision.cluster.survey.software import is_consul_unused
 from provision.errors import MachineError
 from provision.machines.driver import Endpoint, Progress
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.transport.pool import SessionPool
 from provision.transport.session import Sessions
 
@@ -114,8 +115,10 @@ def release_server(cluster: Cluster, name: str, progress: Progress) -> None:
             if clear_marks(cluster, sessions, [name]):
                 progress(
                     name,
-                    "warning: the server did not answer, so other clusters refuse it until you run "
-                    f"`truncate -s 0 {MARK}` on it",
+                    Notice.warning(
+                        "the server did not answer, so other clusters refuse it until you run "
+                        f"`truncate -s 0 {MARK}` on it"
+                    ),
                 )
 
 

@@ -13,6 +13,7 @@ from provision.cluster.inventories import logins
 from provision.cluster.project.project_roles import copies_for
 from provision.errors import EXIT_ABORTED, MachineError
 from provision.inventory import Inventory
+from provision.notices import Notice
 from provision.playbook import load_playbook
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.report.results import failure_message
@@ -159,7 +160,9 @@ class _CopyNotes:
         role = event.task.role if isinstance(event, TaskStarted) and event.task else None
         if role and role.path in self._copies and role.path not in _announced_copies:
             _announced_copies.add(role.path)
-            note = f"note: using the project's copy of the role {role.path.name}: {role.path}"
+            note = Notice.note(
+                f"using the project's copy of the role {role.path.name}: {role.path}"
+            )
             if self._outputs:
                 self._outputs[0].progress("", note)
             else:

@@ -14,6 +14,7 @@ from provision.access.view import ClusterView, NoAnswer
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import declared_variables
 from provision.errors import MachineError, UsageError
+from provision.notices import Notice
 from provision.report.command_output import PhaseOutput
 from provision.terminal import quantity
 from provision.verify.checks import consul, cut_off, firewall_advice, network, swarm
@@ -66,7 +67,7 @@ def preflight(
         ports.append(ESP)
     measurement = measure(view, ports, mtu=DEFAULT_MTU, variables=variables)
     for finding in measurement.failures:
-        output.progress("", f"warning: {finding}")
+        output.progress("", Notice.warning(str(finding)))
     if measurement.is_broken and (is_forming or ("swarm" in parts and measurement.joining)):
         raise _blocked_error(view, measurement)
     if findings := [f for f in network.other_sources(measurement) if f.node in measurement.joining]:
@@ -76,7 +77,7 @@ def preflight(
         )
     if measurement.is_broken:
         for finding in network.blocked(view, measurement):
-            output.progress("", f"warning: {finding}")
+            output.progress("", Notice.warning(str(finding)))
         _refuse_stranded(view, measurement, parts)
     else:
         for finding in firewall_advice.blocked_ports(measurement):
@@ -84,7 +85,7 @@ def preflight(
     if measurement.lossy:
         with suppress(NoAnswer):
             for finding in network.oversized(measurement, network.overlay_networks(view)):
-                output.progress("", f"warning: {finding}")
+                output.progress("", Notice.warning(str(finding)))
     if measurement.tried:
         blocked = {str(link.port) for link in measurement.blocked}
         open_ports = {str(link.port) for link in measurement.tried} - blocked

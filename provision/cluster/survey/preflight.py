@@ -14,6 +14,7 @@ from provision.cluster.cluster import Cluster
 from provision.machines.driver import Progress
 from provision.machines.host import Diagnosis, kernel_features
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.transport.pool import SessionPool
 
 Lacking = Mapping[tuple[kernel.Feature, ...], Sequence[str]]
@@ -65,7 +66,7 @@ def warn(store: ClusterStore, view: ClusterView, progress: Progress) -> None:
     if lines == (json.loads(file.read_text(encoding="utf-8")) if file.exists() else []):
         return
     for line in lines:
-        progress("", f"warning: {line}")
+        progress("", Notice.warning(line))
     store.write_file(file, json.dumps(lines))
 
 

@@ -17,6 +17,7 @@ from provision.cluster.survey.host_names import MAX_LABEL
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError
 from provision.machines.driver import Progress
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -71,7 +72,9 @@ def settled(look: Callable[[], Survey], progress: Progress, cluster: Cluster) ->
         if not busy:
             break
         for name, activity in sorted(busy - reported):
-            progress(name, clean(f"note: waiting up to {BUSY_TIMEOUT:g} s, because {activity}"))
+            progress(
+                name, clean(Notice.note(f"waiting up to {BUSY_TIMEOUT:g} s, because {activity}"))
+            )
         reported |= busy
     return survey
 

@@ -22,6 +22,7 @@ from provision.cluster.swarm.autolock import has_lost_networks, unlock
 from provision.cluster.swarm.container_gate import require_containers, wait_for_overlays
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT, Slot, idle_tasks, latest_error
 from provision.errors import MachineError, ProvisionError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify.checks.services import stopped_services
 from provision.verify.checks.swarm import RESTART_LABEL
@@ -69,7 +70,7 @@ def start_stopped_services(operation: Operation) -> None:
     view = operation.view
     for name in stopped_services(view):
         replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
-        operation.progress(clean(f"note: started service {name} again"))
+        operation.progress(clean(Notice.note(f"started service {name} again")))
 
 
 def interrupted(view: ClusterView, names: Collection[str] = ()) -> list[Node]:
@@ -126,12 +127,12 @@ def bring_back(
             args = {"availability": availability, "labels_to_remove": [RESTART_LABEL]}
             hold.change(operation, manager, identity, **args)
         if availability == "active":
-            operation.progress(f"note: {node.name}: back in service")
+            operation.progress(Notice.note(f"{node.name}: back in service"))
         hold.release(operation, manager, identity)
         cut_off = wait_for_overlays(operation, node, manager, record.get("failures", ()))
     for volume in view.call(node, agent.end, action=_FINISH):
         line = f"no task uses {volume['target']} of {volume['slot']}; its data is in"
-        operation.progress(clean(f"warning: {node.name}: {line} {volume['kept']}"))
+        operation.progress(clean(Notice.warning(f"{node.name}: {line} {volume['kept']}")))
     if failures:
         raise MachineError(
             "Docker has restarted, but some containers do not start again:"
@@ -188,7 +189,9 @@ def _rejoin(operation: Operation, node: Node, identity: str, seconds: float) -> 
         if manager is None or not has_lost_networks(operation.view, node):
             return manager
         if repairs_left:
-            operation.progress(f"note: {node.name}: restarting Docker to regain overlay networks")
+            operation.progress(
+                Notice.note(f"{node.name}: restarting Docker to regain overlay networks")
+            )
             restart_docker(operation, node)
     raise MachineError(
         f"Docker cannot use overlay networks after {_REPAIRS} restarts: swarm is not active",
@@ -262,7 +265,7 @@ def _wait_for_tasks(
     if not returning:
         return
     names = ", ".join(str(task.slot) for task in returning)
-    operation.progress(f"note: {node.name}: waiting for {names} to run here again")
+    operation.progress(Notice.note(f"{node.name}: waiting for {names} to run here again"))
     view, waiting = operation.view, dict.fromkeys(returning, "no manager answers")
     earlier: list[str] | None = None  # The restart may have stopped these tasks.
     for _ in attempts(seconds):
@@ -279,7 +282,7 @@ def _wait_for_tasks(
                 if task.service_id not in service_ids:
                     del waiting[task]
                 elif loss := _loss(task, current, identity):
-                    operation.progress(f"warning: {node.name}: {task.slot} {loss}")
+                    operation.progress(Notice.warning(f"{node.name}: {task.slot} {loss}"))
                     del waiting[task]
                 elif f"{task.service}.{task.number or identity}" in without_volume:
                     waiting[task] = "it has not got its anonymous volume"
@@ -300,7 +303,7 @@ def _wait_for_tasks(
             hint="run `provision docker service ps SERVICE` to see why, and repair the service or "
             "scale it to 0",
         )
-    operation.progress(f"warning: {node.name}: {message}")
+    operation.progress(Notice.warning(f"{node.name}: {message}"))
 
 
 def _loss(task: AwaitedTask, current: Mapping[str, Any] | None, identity: str) -> str:

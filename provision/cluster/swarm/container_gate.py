@@ -10,6 +10,7 @@ from provision.access.view import Finding, NoAnswer, Node
 from provision.agent.cluster import trial_container as trial
 from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.verify.checks.containers import findings_of, try_container
 from provision.verify.checks.network_agents import CutOff, gossip
 from provision.waiting import attempts
@@ -30,7 +31,7 @@ def earlier_failures(operation: Operation, node: Node) -> list[str]:
     if failures:
         for finding in findings_of(operation.view, node, failures):
             operation.progress(
-                f"warning: a test shows that before its restart, {finding.statement}"
+                Notice.warning(f"a test shows that before its restart, {finding.statement}")
             )
     return [*failures, *([gossip.name] if _cut_off(operation, node) else [])]
 
@@ -44,7 +45,9 @@ def require_containers(
     for _ in attempts(_TIMEOUT, 2):
         failures = _failures(operation, node)
         if reason := failures.pop(trial.IMAGE, ""):
-            operation.progress(f"warning: {node.name} has run no test container, because {reason}")
+            operation.progress(
+                Notice.warning(f"{node.name} has run no test container, because {reason}")
+            )
         new = {key: reason for key, reason in failures.items() if key not in earlier}
         if not new:
             return
@@ -73,11 +76,15 @@ def wait_for_overlays(
     )
     if not is_needed:
         operation.progress(
-            f"note: {node.name} has not yet rejoined the overlay networks, which no service uses; "
-            "`provision status` may report that for a minute"
+            Notice.note(
+                f"{node.name} has not yet rejoined the overlay networks, which no service uses; "
+                "`provision status` may report that for a minute"
+            )
         )
         return None
-    operation.progress(f"note: {node.name}: waiting until it has rejoined the overlay networks")
+    operation.progress(
+        Notice.note(f"{node.name}: waiting until it has rejoined the overlay networks")
+    )
     for _ in attempts(_GOSSIP_TIMEOUT, 1):
         finding = _cut_off(operation, node)
         if finding is None or finding.is_final:

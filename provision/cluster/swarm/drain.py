@@ -16,6 +16,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import Fate, departures
 from provision.cluster.survey.tasks import Task
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean, quantity
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
 from provision.waiting import attempts
@@ -102,7 +103,7 @@ def drain(
     for fate in plan:
         if fate.data and not (fate.task.is_global or fate.task.has_home):
             line = f"{Slot.of(fate.task)} leaves its data behind: {', '.join(fate.data)}"
-            operation.progress(f"warning: {node.name}: {clean(line)}")
+            operation.progress(Notice.warning(f"{node.name}: {clean(line)}"))
     first = [fate.task for fate in plan if fate.goes_first]
     if first and wait is not None:
         _send_ahead(operation, survey, node, manager, first, wait)
@@ -198,7 +199,7 @@ def wait_for_moves(
     """
     if slots:
         names = ", ".join(map(str, slots))
-        operation.progress(f"note: {node.name}: waiting for {names} to run on other nodes")
+        operation.progress(Notice.note(f"{node.name}: waiting for {names} to run on other nodes"))
     view, polls_without_room = operation.view, 0
     for _ in attempts(seconds, POLL_INTERVAL):
         reasons, is_hopeless = pending_moves(view, manager, identity, slots, until_empty)

@@ -22,6 +22,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm import raft_log, restart
 from provision.cluster.swarm.raft_log import edit, join, parse, part
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify.checks import programs
 
@@ -86,8 +87,10 @@ def repair(operation: Operation, crashed: Collection[Node]) -> None:
     for node in sorted(view.managers, key=lambda node: node in crashed):
         if view.check_connection(node):
             operation.progress(
-                f"warning: {node.name} cannot be reached, and keeps the fatal update until the "
-                "service is updated again"
+                Notice.warning(
+                    f"{node.name} cannot be reached, and keeps the fatal update until the "
+                    "service is updated again"
+                )
             )
             continue
         facts = view.call(node, health.examine, "docker", action="examine itself")
@@ -112,7 +115,9 @@ def repair(operation: Operation, crashed: Collection[Node]) -> None:
     for name in sorted(services):
         operation.progress(
             clean(
-                f"warning: the last update of service {name} was taken back; it has its home again"
+                Notice.warning(
+                    f"the last update of service {name} was taken back; it has its home again"
+                )
             )
         )
 
@@ -141,7 +146,7 @@ def _correct_log(operation: Operation, node: Node, folder: str, keys: list[bytes
     sums = "".join(f"{hashlib.sha256(data).hexdigest()}  {path}\n" for path, data in files.items())
     kept = run(_REPLACE, sums, stdin=archive).decode(errors="replace").strip()
     operation.progress(
-        clean(f"note: {node.name}: corrected the swarm's log; the old one is {kept}")
+        clean(Notice.note(f"{node.name}: corrected the swarm's log; the old one is {kept}"))
     )
     return {name for name in is_undone if is_undone[name]}
 

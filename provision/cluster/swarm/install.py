@@ -19,6 +19,7 @@ from provision.cluster.swarm.restart import (
     is_allowed,
     out_of_service,
 )
+from provision.notices import Notice
 from provision.runner.events import Event, HostFinished, Subscriber
 
 NEEDS_RESTART = "docker_needs_restart"
@@ -76,7 +77,7 @@ def configure(
     if not may_restart:
         for name in sorted(outdated.nodes):
             operation.progress(
-                f"warning: {name} needs a restart of Docker, but docker_restart is off"
+                Notice.warning(f"{name} needs a restart of Docker, but docker_restart is off")
             )
         return
     with convert_no_answer():

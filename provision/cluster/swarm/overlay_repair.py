@@ -12,6 +12,7 @@ from provision.cluster.swarm import restart
 from provision.cluster.swarm.after_restart import restart_docker
 from provision.cluster.swarm.after_restart import start_stopped_services as start_stopped_services
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify.checks import containers, network, network_agents
 
@@ -36,7 +37,9 @@ def repair_networks(operation: Operation) -> None:
         stale = snapshot.of(view, node, "interfaces").stale_interfaces if finding.is_final else ()
         for name in stale:
             view.output(node, "ip", "link", "delete", "dev", name, action="remove an interface")
-            operation.progress(clean(f"note: {node.name}: removed the stale interface {name}"))
+            operation.progress(
+                clean(Notice.note(f"{node.name}: removed the stale interface {name}"))
+            )
     while findings := network_agents.gossip.settle(view, _SHORT_WAIT):
         is_blocked = not findings[0].is_final and bool(network.find_blocked(view))
         if not (findings[0].is_final or is_blocked):
@@ -54,10 +57,12 @@ def repair_networks(operation: Operation) -> None:
             or finding.node in restarted
             or not isinstance(finding, network_agents.CutOff)
         ):
-            operation.progress(f"warning: {text}; run `provision verify` to test the network")
+            operation.progress(
+                Notice.warning(f"{text}; run `provision verify` to test the network")
+            )
             return
         restart.require_allowed(cluster, finding.node, text)
-        operation.progress(f"note: {text}; restarting its Docker")
+        operation.progress(Notice.note(f"{text}; restarting its Docker"))
         with restart.out_of_service(operation, node := cluster.node(finding.node), tolerant=True):
             restart_docker(operation, node)
         restarted.add(finding.node)
@@ -74,10 +79,10 @@ def repair_forwarding(operation: Operation, faults: Sequence[Finding]) -> None:
         node = operation.cluster.node(fault.node)
         if isinstance(fault, containers.NoForwarding):
             operation.view.output(node, "tee", IP_FORWARD, stdin="1", action="turn on forwarding")
-            operation.progress(f"note: {node.name}: set net.ipv4.ip_forward to 1")
+            operation.progress(Notice.note(f"{node.name}: set net.ipv4.ip_forward to 1"))
         elif not restart.is_allowed(operation.cluster, node.name):
-            operation.progress(f"warning: {fault.statement}, and docker_restart is off")
+            operation.progress(Notice.warning(f"{fault.statement}, and docker_restart is off"))
         else:
-            operation.progress(f"note: {fault.statement}; restarting its Docker")
+            operation.progress(Notice.note(f"{fault.statement}; restarting its Docker"))
             with restart.out_of_service(operation, node, tolerant=True):
                 restart_docker(operation, node)

@@ -21,6 +21,7 @@ from provision.cluster.swarm.restart_steps import (
 from provision.cluster.swarm.upgrade import UPGRADE_LABEL, EndUpgrade, Machines, Outdated
 from provision.errors import UsageError
 from provision.inventory.vault import Vault
+from provision.notices import Notice
 
 
 def unlock(snapshot: Unlockable) -> list[Step[Operation]]:
@@ -40,7 +41,7 @@ def unlock_key(*, has_key: bool, rotate: bool) -> list[Step[Operation]]:
 
 
 def backup(source: Source, file: Path, vault: Vault | None) -> list[Step[Operation]]:
-    notes = [f"note: this replaces {file}"] if source.has_file else []
+    notes = [Notice.note(f"this replaces {file}")] if source.has_file else []
     return [SaveState(source.manager, file, vault, notes=notes)]
 
 

@@ -30,6 +30,7 @@ from provision.cluster.swarm.state import (
     read_identity,
 )
 from provision.errors import MachineError, UsageError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -179,7 +180,7 @@ class EndRecovery(Step[Operation]):
     def run(self, operation: Operation, /) -> None:
         engine = operation.view.engine(self.manager, self.describe())
         for service in restart_interrupted(engine, self.tasks):
-            operation.progress(clean(f"note: started service {service} again"))
+            operation.progress(clean(Notice.note(f"started service {service} again")))
         forget(operation)
 
 

@@ -24,6 +24,7 @@ from provision.cluster.connections import node_ssh
 from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm import raft_log, state
 from provision.errors import MachineError
+from provision.notices import Notice
 
 Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
@@ -101,6 +102,6 @@ def renew(operation: Operation, nodes: Sequence[Node]) -> list[Node]:
                 keys += signing_keys(operation, manager)
         if text:
             operation.view.call(node, write_file, path, text, action="save its swarm certificate")
-            operation.progress(f"note: {node.name}: renewed its expired swarm certificate")
+            operation.progress(Notice.note(f"{node.name}: renewed its expired swarm certificate"))
             renewed.append(node)
     return renewed

@@ -50,6 +50,7 @@ from provision.cluster.swarm.drain import (
 )
 from provision.cluster.swarm.spreading import spread
 from provision.errors import MachineError, ProvisionError
+from provision.notices import Notice
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
 
 REJOIN_AFTER_FAILURE = 45.0
@@ -104,7 +105,9 @@ def resume(operation: Operation, names: Collection[str] = (), *, activates: bool
                         hint="repair this and run the same command again, or run `provision node "
                         "activate` for each paused node, which starts its tasks without their data",
                     ) from error
-            operation.progress(f"warning: {node.name}: its restart cannot be finished: {error}")
+            operation.progress(
+                Notice.warning(f"{node.name}: its restart cannot be finished: {error}")
+            )
 
 
 @contextmanager
@@ -185,7 +188,7 @@ def _others_in_service(operation: Operation, node: Node, plan: Sequence[Fate]) -
 
 
 def finish_restart(operation: Operation, node: Node, wait: float) -> None:
-    operation.progress(f"note: {node.name}: finishing the interrupted restart of Docker")
+    operation.progress(Notice.note(f"{node.name}: finishing the interrupted restart of Docker"))
     with _explain_state(operation, node):
         moved = bring_back(operation, node, wait=wait)
     spread(operation, node, moved, wait)
@@ -298,7 +301,7 @@ def _take_out(
             hint = MOVE_HINT if force else "add --force to let them stop"
             raise MachineError(message, host=node.name, hint=hint)
         if reasons:
-            operation.progress(f"warning: {node.name}: {message}; continuing anyway")
+            operation.progress(Notice.warning(f"{node.name}: {message}; continuing anyway"))
 
     first = [fate.task for fate in plan if fate.goes_first]
     rest = [task for task in moving if task not in first]
@@ -311,7 +314,7 @@ def _take_out(
         rest = []
         hold.pause(operation, manager, identity, rivals)
     hold.change(operation, manager, identity, availability="drain", labels=labels)
-    operation.progress(f"note: {node.name}: drained")
+    operation.progress(Notice.note(f"{node.name}: drained"))
     await_slots = partial(wait_for_moves, operation, manager, node, identity)
     if rest:
         require_moved(await_slots([Slot.of(task) for task in rest], wait, until_empty=False))
@@ -327,8 +330,10 @@ def _explain_state(operation: Operation, node: Node) -> Iterator[None]:
             yield
     except KeyboardInterrupt:
         operation.progress(
-            f"warning: {node.name} may stay drained, and other nodes paused, until you run the "
-            "same command again"
+            Notice.warning(
+                f"{node.name} may stay drained, and other nodes paused, until you run the "
+                "same command again"
+            )
         )
         raise
     except ProvisionError as error:

@@ -21,6 +21,7 @@ from provision.cluster.swarm.drain import (
     stop_containers,
 )
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -46,13 +47,15 @@ def spread(
         moving = [fate.task for fate in plan if fate.goes_first]
         if stop_containers(operation, survey, other, moving):
             names = ", ".join(str(Slot.of(task)) for task in moving)
-            operation.progress(f"note: {other.name}: moving {names}, so that replicas are apart")
+            operation.progress(
+                Notice.note(f"{other.name}: moving {names}, so that replicas are apart")
+            )
             _wait_for_successors(operation, node, moving, wait)
         for service in sorted({f.task.service for f in plan if f.outage and f.has_room}):
             if len(replicas.running(schedule_with(survey, other.name).tasks, service)) > 1:
                 way = f"`provision docker service update --force {service}` spreads them"
                 operation.progress(
-                    clean(f"warning: all replicas of {service} run on {other.name}; {way}")
+                    clean(Notice.warning(f"all replicas of {service} run on {other.name}; {way}"))
                 )
 
 

@@ -29,6 +29,7 @@ from provision.cluster.swarm import autolock, rolling
 from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.drain import look_at
 from provision.errors import MachineError, ProvisionError, UsageError
+from provision.notices import Notice
 from provision.threads import ThreadPool
 from provision.verify.checks import deliberate
 from provision.verify.checks.swarm import UPGRADE_LABEL as UPGRADE_LABEL
@@ -97,7 +98,9 @@ def locked_by_restart(operation: Operation) -> str:
     if autolock.states(view)[names[0]] != "locked":
         return ""
     autolock.keys(operation, save=False)
-    operation.progress(f"note: {names[0]} is locked, so the upgrade is planned once it is back")
+    operation.progress(
+        Notice.note(f"{names[0]} is locked, so the upgrade is planned once it is back")
+    )
     return names[0]
 
 

@@ -16,6 +16,7 @@ from provision.data.inventory.images import account_images
 from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.snapshot import Snapshot
 from provision.data.steps.saving import BackupRun, SaveData, SaveDump, SaveImages, SaveIndex
+from provision.notices import Notice
 from provision.verify.checks.swarm import LABEL
 
 _DATA_KINDS = ("volume", "folder")
@@ -199,12 +200,14 @@ def _warnings(snapshot: Snapshot, items: Sequence[Item]) -> list[str]:
         if item.result is Result.UNPROTECTED:
             silent_node = item.name if item.kind == "node" else None  # Each gets its own warning.
             similar_items[tuple(item.users), item.reason, silent_node].append(item)
-    warnings = []
+    warnings: list[str] = []
     for first, *others in similar_items.values():
         subject = f"{first} and {len(others)} more" if others else str(first)
-        warnings.append(f"warning: not saved: {subject}: {first.reason}")
+        warnings.append(Notice.warning(f"not saved: {subject}: {first.reason}"))
     if snapshot.has_autolock:
-        warnings.append("warning: with autolock, a rebuild restores the data, but not the services")
+        warnings.append(
+            Notice.warning("with autolock, a rebuild restores the data, but not the services")
+        )
     return warnings
 
 

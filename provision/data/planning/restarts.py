@@ -20,6 +20,7 @@ from provision.data.steps.looking import LookAgain
 from provision.data.steps.placing import Follow, SetHomes, Start, Stop, Switch, Tie
 from provision.data.steps.waiting import AwaitServices
 from provision.errors import UsageError
+from provision.notices import Notice
 from provision.stacks.snapshot import Container
 from provision.stacks.specs import SCRATCH, Row, is_disposable, mounts
 from provision.terminal import clean
@@ -276,8 +277,10 @@ def _lost_anonymous_volumes(
             if snapshot.copy(task.node, source).is_empty:
                 continue
             warnings[task.node, source] = clean(
-                f"warning: the files that service {task.service} has in {target} are lost with "
-                "its present tasks, because that is an anonymous volume"
+                Notice.warning(
+                    f"the files that service {task.service} has in {target} are lost with "
+                    "its present tasks, because that is an anonymous volume"
+                )
             )
     return warnings
 

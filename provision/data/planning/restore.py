@@ -18,6 +18,7 @@ from provision.data.planning.restarts import with_restarts
 from provision.data.snapshot import Snapshot
 from provision.data.steps.placing import SetHomes, Unpack
 from provision.errors import UsageError
+from provision.notices import Notice
 from provision.stacks.specs import stack_folder
 
 
@@ -155,7 +156,9 @@ def plan_restore(snapshot: Snapshot, backup: Backup, request: Request) -> Plan:
         plan = _plan_at_home(snapshot, backup, request, home, origin)
     else:
         plan = _plan_per_node(snapshot, backup, request, _targets(backup, request, selected))
-    warnings = [f"warning: the backup lacks {gap}" for gap in gaps(snapshot, backup, request)]
+    warnings = [
+        Notice.warning(f"the backup lacks {gap}") for gap in gaps(snapshot, backup, request)
+    ]
     question = f"Return {', '.join(_unpacked_sources(plan))} to the state of {backup.entry.time}?"
     return Plan(plan.steps, [str(backup.entry), *warnings, *plan.notes], question)
 
@@ -299,7 +302,9 @@ def _plan_at_home(
     if emptied:
         switches.append(switch(snapshot, node, emptied, empty=True))
         notes.append(
-            f"warning: {group.names} starts without {', '.join(emptied)}, which the backup lacks"
+            Notice.warning(
+                f"{group.names} starts without {', '.join(emptied)}, which the backup lacks"
+            )
         )
     for step in unpack_steps:
         switches.append(switch(snapshot, node, step.sources))
@@ -358,7 +363,9 @@ def _plan_per_node(
         users = {container.service for container, _ in snapshot.users(target.node, target.sources)}
         if request.service in snapshot.specs and request.service not in users:
             sources = ", ".join(target.sources)
-            notes.append(f"note: no task of {request.service} uses {sources} on {target.node} now")
+            notes.append(
+                Notice.note(f"no task of {request.service} uses {sources} on {target.node} now")
+            )
     steps: list[Step[Operation]] = [
         switch(snapshot, step.node, step.sources) for step in unpack_steps
     ]

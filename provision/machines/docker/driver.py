@@ -30,6 +30,7 @@ from provision.machines.driver import (
     SavedDisks,
 )
 from provision.machines.releases import is_codename
+from provision.notices import Notice
 from provision.waiting import attempts
 
 if TYPE_CHECKING:
@@ -124,7 +125,7 @@ class DockerDriver:
         self.check_prepare(cluster, specs)  # Other clusters may have taken names or the subnet.
         existing = {machine.name for machine in self.machines(cluster)}
         for message in self.ignored_settings(specs):
-            progress("", f"note: {message}")
+            progress("", Notice.note(message))
         # Existing machines do not need their image, which may have been removed or superseded.
         for image in sorted({spec.image or "" for spec in specs if spec.name not in existing}):
             self._images.ensure(image or None, progress)
@@ -133,7 +134,7 @@ class DockerDriver:
             if note := host_limits.raise_inotify():
                 progress("", note)
         elif any(spec.name not in existing for spec in specs):
-            progress("", f"note: {publishing_note(self._engine.host)}")
+            progress("", Notice.note(publishing_note(self._engine.host)))
 
     def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
         cluster = self._as_created(cluster, spec.name)
@@ -370,7 +371,7 @@ class DockerDriver:
         boot = docker_boot.wait(self._engine, container, endpoint, cluster.public_key)
         name, endpoint = machine_name(container), boot.complete(endpoint)
         if boot.failed:
-            progress(name, f"warning: failed units: {', '.join(boot.failed)}")
+            progress(name, Notice.warning(f"failed units: {', '.join(boot.failed)}"))
         port = "" if endpoint.port == 22 else f":{endpoint.port}"
         progress(name, f"answers SSH at {endpoint.address}{port}")
         return endpoint
@@ -396,7 +397,7 @@ class DockerDriver:
             if self._host is None:
                 self._host = EngineHost.remote(self._engine, image)
                 if self._host.warning:
-                    progress("", f"warning: {self._host.warning}")
+                    progress("", Notice.warning(self._host.warning))
             return self._host
 
     def _remove(self, container: Container) -> None:
@@ -453,7 +454,7 @@ def _start_container(engine: Engine, plan: NodePlan, progress: Progress) -> Cont
     except MachineError as error:
         if not plan.disk_limit or "storage-opt" not in error.message:
             raise
-        progress(plan.spec.name, f"note: the disk size is not enforced: {error}")
+        progress(plan.spec.name, Notice.note(f"the disk size is not enforced: {error}"))
         return start_new(engine, dataclasses.replace(plan, disk_limit=False), progress)
 
 

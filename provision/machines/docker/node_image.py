@@ -38,6 +38,7 @@ from provision.machines.releases import (
     needs_cgroup_v2,
     system_name,
 )
+from provision.notices import Notice
 from provision.resources import resource
 from provision.terminal import clean
 
@@ -312,7 +313,7 @@ class NodeImages:
         failures = ""
         for description, sources in _package_sources(release, mirror):
             if failures:
-                progress("", f"warning: apt failed in the node image; trying {description}")
+                progress("", Notice.warning(f"apt failed in the node image; trying {description}"))
             try:
                 self._run_dockerfile(name, release, sources, progress)
             except _AptFailed as error:

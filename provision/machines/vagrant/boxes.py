@@ -22,6 +22,7 @@ from provision.machines.vagrant.image import (
     architecture,
 )
 from provision.machines.vagrant.work import vagrant_without_machines
+from provision.notices import Notice
 
 
 def find(image: Image, provider: str) -> str | None:
@@ -136,10 +137,10 @@ def _file_of(image: Image, progress: Progress) -> Path:
     except MachineError as error:
         if (file := download.cached_file(image.url)) is None:
             raise
-        progress("", f"note: using the image in the cache, because {error.message}")
+        progress("", Notice.note(f"using the image in the cache, because {error.message}"))
         return file
     if checksum is None:
-        progress("", f"warning: {image} is not verified; append #sha256=DIGEST to verify it")
+        progress("", Notice.warning(f"{image} is not verified; append #sha256=DIGEST to verify it"))
     return download.download(image.url, checksum, progress)
 
 

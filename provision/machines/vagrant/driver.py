@@ -44,6 +44,7 @@ from provision.machines.vagrant.options import (
 )
 from provision.machines.vagrant.shape import ShapeFolder, instance_of, machine_entry, spec_of
 from provision.machines.vagrant.work import bring_up, creation_lock, machine_lock, vagrant
+from provision.notices import Notice
 
 if TYPE_CHECKING:
     from provision.machines.vagrant.command import Command
@@ -432,8 +433,10 @@ class VagrantDriver:
             if platform.system() == "Darwin":
                 progress(
                     name,
-                    f"warning: this machine cannot reach {fixed_address}; allow your terminal in "
-                    "System Settings, Privacy & Security, Local Network",
+                    Notice.warning(
+                        f"this machine cannot reach {fixed_address}; allow your terminal in "
+                        "System Settings, Privacy & Security, Local Network"
+                    ),
                 )
         progress(name, f"answers SSH at {address}" + (f":{port}" if port != 22 else ""))
         is_emulated = shape.get("libvirt", {}).get("driver") == "qemu"
@@ -474,7 +477,9 @@ def _prepare_box(spec: MachineSpec, provider: str, progress: Progress) -> str:
     if provider == "virtualbox" and is_cloud_box and spec.disk and spec.disk < cloud_box.DISK:
         progress(
             "",
-            f"warning: disks have {cloud_box.DISK} GiB instead of {spec.disk}, because VirtualBox "
-            "cannot shrink them; only used space takes up room on this machine",
+            Notice.warning(
+                f"disks have {cloud_box.DISK} GiB instead of {spec.disk}, because VirtualBox "
+                "cannot shrink them; only used space takes up room on this machine"
+            ),
         )
     return name

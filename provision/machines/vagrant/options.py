@@ -16,6 +16,7 @@ from provision.machines.vagrant import boxes, image, virtualbox
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant.networks import host_only_problem, pick_subnets
 from provision.machines.vagrant.shape import mark, network_names
+from provision.notices import Notice
 
 PROVIDERS = ("auto", "virtualbox", "libvirt", "docker")
 VIRTUALIZATIONS = ("auto", "kvm", "qemu")
@@ -98,7 +99,7 @@ def first_shape(
     provider, reason = choose_provider(options, specs, cluster.subnet)
     progress("", f"vagrant provider {provider}: {reason}")
     if provider == "virtualbox" and (problem := virtualbox.cpu_problem()):
-        progress("", f"warning: the machines will probably not start, because {problem}")
+        progress("", Notice.warning(f"the machines will probably not start, because {problem}"))
     subnet, nat_subnet = pick_subnets(cluster, provider)
     network, nat_network = network_names(cluster)
     shape: dict[str, Any] = {
@@ -122,9 +123,11 @@ def first_shape(
             cause = (
                 "virtualization=qemu is set" if is_explicit else "VT-x and AMD-V are not available"
             )
-            progress("", f"warning: machines are emulated and slow, because {cause}")
+            progress("", Notice.warning(f"machines are emulated and slow, because {cause}"))
         elif not has_kvm:
-            progress("", "warning: KVM may hang, because the CPU supports neither VT-x nor AMD-V")
+            progress(
+                "", Notice.warning("KVM may hang, because the CPU supports neither VT-x nor AMD-V")
+            )
         shape["libvirt"] = {
             "driver": virtualization,
             "mark": mark(cluster),

@@ -16,6 +16,7 @@ from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.vagrant import leftovers
 from provision.machines.vagrant.shape import ShapeFolder
+from provision.notices import Notice
 
 if TYPE_CHECKING:
     from provision.machines.vagrant.command import Command
@@ -151,7 +152,7 @@ def bring_up(
                 if key := _HOST_KEY.search(line):
                     keys.append(key[1])
                 elif warning := _WARNING.search(line):
-                    progress(name, f"warning: {warning[1]}")
+                    progress(name, Notice.warning(warning[1]))
                 elif step := _STEP.match(line):
                     progress(name, step[1])
         except MachineError as error:

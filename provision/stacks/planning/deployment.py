@@ -12,6 +12,7 @@ from provision.agent.docker.stack_specs import keep_earlier_sources
 from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
+from provision.notices import Notice
 from provision.stacks.planning import objects, volumes
 from provision.stacks.planning.carry_over import carry_over, is_carried_over
 from provision.stacks.planning.fitting import fit
@@ -58,7 +59,7 @@ def plan_deployment(snapshot: Snapshot, request: Request) -> Plan:
     mistakes.raise_all()
     orphans = [name for name in absent if name not in (*rollout.leaving, *stack.inactive)]
     if orphans:
-        plan.say(f"note: the files lack {', '.join(orphans)}, which only --prune removes")
+        plan.say(Notice.note(f"the files lack {', '.join(orphans)}, which only --prune removes"))
 
     steps = rollout.steps(mounted_paths.seeds, is_unproven=not snapshot.releases.is_settled)
     if plan.questions:

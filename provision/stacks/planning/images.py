@@ -16,6 +16,7 @@ from provision.cluster.images.availability import Fault, Resolved
 from provision.cluster.images.names import PLAIN_LABEL, is_version_of, plain_name, version_name
 from provision.cluster.placement.rules import allowed, candidates
 from provision.errors import TaskFailed
+from provision.notices import Notice
 from provision.stacks.planning.deliveries import Build, deliver
 from provision.stacks.planning.plan import Plan
 from provision.stacks.planning.stored_images import StoredImages
@@ -259,7 +260,9 @@ class Images:
             return
         container(spec)["Image"] = f"{written}@{digest}"
         if present_digest and present_digest != digest:
-            self._plan.say(f"note: service {spec['Name']} gets the image that {written} now names")
+            self._plan.say(
+                Notice.note(f"service {spec['Name']} gets the image that {written} now names")
+            )
 
     def previous(self, spec: Row) -> str:
         """Return the exact name of what a service runs under a plain name, or ""."""

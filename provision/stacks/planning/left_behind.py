@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from provision.access import homes
 from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS
+from provision.notices import Notice, Severity
 from provision.stacks.planning.plan import Plan
 from provision.stacks.planning.volumes import kept_volumes
 from provision.stacks.planning.writers import possible_nodes, written
@@ -70,17 +71,17 @@ def name_unused_data(plan: Plan, after: Mapping[str, Row], renamed: Mapping[str,
     still_mounted: set[str] = set()
     for spec in after.values():
         still_mounted |= _mounted(spec)
-    severity = "warning" if after else "note"  # Removing a stack is meant to leave its data.
+    # Removing a stack is meant to leave its data.
+    severity = Severity.WARNING if after else Severity.NOTE
     for name, old in snapshot.running.items():
         for source in homes.data_of(old):
             nodes = _possible_holders(snapshot, old, source)
             if nodes and not _is_part_of_any(snapshot, source, still_mounted):
-                plan.leave(
-                    source,
-                    nodes,
-                    f"{severity}: {source} of service {name} stays behind on {', '.join(nodes)}, "
-                    "and no service of the stack uses it",
+                message = (
+                    f"{source} of service {name} stays behind on {', '.join(nodes)}, "
+                    "and no service of the stack uses it"
                 )
+                plan.leave(source, nodes, Notice(severity, message))
         new = after.get(_new_name(name, renamed))
         if new:
             _name_displaced_data(plan, old, new, still_mounted)
@@ -139,8 +140,10 @@ def _name_data_of_other_stacks(plan: Plan, spec: Row) -> None:
             has_files_there = other_source in home.data and bool(snapshot.holders(other_source))
             if has_files_there and not snapshot.holders(source):
                 plan.say(
-                    f"note: service {spec['Name']} starts with an empty {source}; the data of "
-                    f"{service} stays in {other_source} on {home.node}"
+                    Notice.note(
+                        f"service {spec['Name']} starts with an empty {source}; the data of "
+                        f"{service} stays in {other_source} on {home.node}"
+                    )
                 )
 
 
@@ -281,8 +284,8 @@ def _will_see(snapshot: Snapshot, outcome: Outcome, spec: Row, node: str, source
 
 def _lost_files_warning(service: str, target: str, outcome: Outcome) -> str:
     """Return the warning for an anonymous volume that Swarm deletes with its task."""
-    warning = (
-        f"warning: the files that service {service} has in {target} are lost with its present "
+    warning = Notice.warning(
+        f"the files that service {service} has in {target} are lost with its present "
         "tasks, because that is an anonymous volume"
     )
     new = outcome.successor(service)
@@ -296,15 +299,15 @@ def _left_files_warning(service: str, source: str, nodes: list[str], outcome: Ou
     files = f"the files that {source} has on {', '.join(nodes)}"
     new = outcome.successor(service)
     if new is None:
-        return f"warning: {files} stay behind, because service {service} is removed"
+        return Notice.warning(f"{files} stay behind, because service {service} is removed")
     next_nodes = outcome.nodes.get(new["Name"], nodes)
     if set(nodes).isdisjoint(next_nodes):
-        return (
-            f"warning: service {new['Name']} starts without {files}, because it may no longer run "
+        return Notice.warning(
+            f"service {new['Name']} starts without {files}, because it may no longer run "
             "there; they stay behind, and come back with its earlier constraints"
         )
-    return (
-        f"warning: the next tasks of service {new['Name']} may start without {files}, because it "
+    return Notice.warning(
+        f"the next tasks of service {new['Name']} may start without {files}, because it "
         f"has no home there; constrain it to its nodes, or add {_DISPOSE}"
     )
 
@@ -324,8 +327,10 @@ def _name_silent_holders(plan: Plan, spec: Row) -> None:
             plan.leave(
                 source,
                 nodes,
-                f"warning: tasks of service {name} on other nodes do not see the files that "
-                f"{source} has on {', '.join(nodes)}, which does not answer",
+                Notice.warning(
+                    f"tasks of service {name} on other nodes do not see the files that "
+                    f"{source} has on {', '.join(nodes)}, which does not answer"
+                ),
             )
 
 

@@ -18,6 +18,7 @@ from provision.agent.docker.stack_specs import EARLIER_SOURCE
 from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location
+from provision.notices import Notice
 from provision.stacks.planning.plan import Plan
 from provision.stacks.planning.sent_files import SentFiles
 from provision.stacks.request import ProjectPath, Request
@@ -176,7 +177,9 @@ class Mounts:
             if node_path in (bind.source, bind.mount.get(EARLIER_SOURCE)):
                 return ""  # The nodes have it under the same path as this machine.
             if self._is_other_checkout(node_path, bind):
-                self._plan.say(f"note: ./{relative} of stack {stack} is {node_path} on its nodes")
+                self._plan.say(
+                    Notice.note(f"./{relative} of stack {stack} is {node_path} on its nodes")
+                )
                 return node_path
 
         if folder not in self._on_nodes:

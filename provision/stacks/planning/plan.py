@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from provision.agent.docker.stack_specs import Changes
+from provision.notices import Notice
 from provision.stacks.snapshot import Question, Snapshot
 from provision.stacks.steps import Step
 
@@ -55,7 +56,7 @@ class Plan:
             self.notes.append(line)
 
     def warn(self, text: str) -> None:
-        self.say(f"warning: {text}")
+        self.say(Notice.warning(text))
 
     def leave(self, source: str, nodes: Iterable[str], line: str) -> None:
         """Tell the user of files that tasks will not see, so that the final look expects it."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from provision.access import homes
 from provision.agent.cluster.sources import innermost
 from provision.agent.cluster.survey.stored import ANONYMOUS
+from provision.notices import Notice
 from provision.stacks.planning.plan import Plan
 from provision.stacks.snapshot import AskOpenFiles, AskProgram, Container, Image, Program
 from provision.stacks.specs import Row, image_of
@@ -102,7 +103,7 @@ def _program(plan: Plan, task: Container, source: str) -> Program | None:
 def _name_generated_files(plan: Plan, spec: Row, volume: KeptVolume, program: Program) -> None:
     text = f"service {spec['Name']} gets {volume.target} from its new image"
     if not program.generated:
-        plan.say(f"note: {text}, because it has only the earlier image's program there")
+        plan.say(Notice.note(f"{text}, because it has only the earlier image's program there"))
         return
     plan.warn(
         f"{text}, without the files that the earlier one wrote there at its first start "

@@ -11,6 +11,7 @@ from provision.agent.docker.registries import full_name
 from provision.cluster.images.names import is_version_of
 from provision.compose.stack import Stack
 from provision.errors import TaskFailed, UsageError
+from provision.notices import Notice
 from provision.stacks.planning import objects, writers
 from provision.stacks.planning.images import Images, written_name
 from provision.stacks.planning.plan import Plan
@@ -95,7 +96,7 @@ def plan_rollback(snapshot: Snapshot, request: Request, number: int | None) -> P
     wanted = [spec["Name"] for spec in stack.services]
     outdated_jobs = [job for job in release.differing(snapshot.live) if job not in wanted]
     for job in outdated_jobs:
-        plan.say(f"note: {job} does not run again, and its work stays; --run-jobs runs it")
+        plan.say(Notice.note(f"{job} does not run again, and its work stays; --run-jobs runs it"))
     existed_then = [*release.services, *release.others]
     leaving = [name for name in snapshot.live if name in outdated_jobs or name not in existed_then]
     images = Images(plan, request)

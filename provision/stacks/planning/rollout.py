@@ -13,6 +13,7 @@ from provision.agent.docker.service_state import is_job
 from provision.agent.docker.stack_specs import mode_conflict
 from provision.cluster.placement.rules import at_home
 from provision.errors import TaskFailed
+from provision.notices import Notice
 from provision.stacks.planning import left_behind, objects, usage, volume_options, volumes, writers
 from provision.stacks.planning.fitting import warn_of_new_addresses
 from provision.stacks.planning.frozen_data import freeze
@@ -399,7 +400,9 @@ class Rollout:
         if not former_name:
             return earlier_writers
         self._plan.say(
-            f"note: service {name} takes over the data of {former_name}, after that has stopped"
+            Notice.note(
+                f"service {name} takes over the data of {former_name}, after that has stopped"
+            )
         )
         return sorted({*earlier_writers, former_name})
 

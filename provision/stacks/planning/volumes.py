@@ -13,6 +13,7 @@ from provision.access import homes
 from provision.agent.cluster.survey.stored import may_hold_data
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.errors import UsageError
+from provision.notices import Notice
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.images import Images
 from provision.stacks.planning.plan import Plan
@@ -209,7 +210,9 @@ class Volumes:
             self._renew_programs(spec, old)
         for target, mount in kept_volumes(spec).items():
             if mount != inherited.get(target):
-                self._plan.say(f"note: service {name} keeps {target} in volume {mount['Source']}")
+                self._plan.say(
+                    Notice.note(f"service {name} keeps {target} in volume {mount['Source']}")
+                )
         if old:
             self._require_last_node(spec, old)
             self.moves[name] = self._rescue(spec, old)
@@ -276,8 +279,10 @@ class Volumes:
                 targets.append(target)
             elif is_new:
                 self._plan.say(
-                    f"note: each task of service {spec['Name']} gets {target} from its image; if "
-                    "that is data, give the volume a name"
+                    Notice.note(
+                        f"each task of service {spec['Name']} gets {target} from its image; if "
+                        "that is data, give the volume a name"
+                    )
                 )
         return targets
 
@@ -434,8 +439,10 @@ class Volumes:
         self._plan.leave(
             source,
             [node],
-            f"warning: the files in {target} of service {old['Name']} stay behind in volume "
-            f"{separate_volume} on {node}",
+            Notice.warning(
+                f"the files in {target} of service {old['Name']} stay behind in volume "
+                f"{separate_volume} on {node}"
+            ),
         )
         if not has_files and self._was_set_aside(old, target):
             return None

@@ -23,6 +23,7 @@ from provision.cluster.nodes.data import archives
 from provision.cluster.placement.homes import marked, record
 from provision.cluster.placement.updates import set_labels
 from provision.errors import TaskFailed
+from provision.notices import Notice
 from provision.stacks.mounted_files import SKIPPED
 from provision.stacks.nodes import Nodes
 from provision.stacks.specs import Spec
@@ -129,8 +130,8 @@ class SetHome(Step):
     to_mark: Mapping[str, Mapping[str, str]]
 
     def describe(self) -> str:
-        return (
-            f"note: service {self.home.service} has its home on {self.home.node}, and does not "
+        return Notice.note(
+            f"service {self.home.service} has its home on {self.home.node}, and does not "
             f"move away from {', '.join(self.home.data)}"
         )
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from provision.agent.docker.convergence import STABLE_SECONDS
 from provision.errors import TaskFailed
+from provision.notices import Notice
 from provision.stacks.nodes import Nodes
 from provision.stacks.releases import History
 from provision.stacks.specs import Row, Spec
@@ -86,8 +87,10 @@ class Record(_Bookkeeping):
         assert history.current is not None
         for name in (name for name in self.once if name not in history.current.jobs):
             nodes.progress(
-                f"note: service {name} still runs, and is not restarted if it fails; to wait for "
-                "its end, depend on it with service_completed_successfully"
+                Notice.note(
+                    f"service {name} still runs, and is not restarted if it fails; to wait for "
+                    "its end, depend on it with service_completed_successfully"
+                )
             )
 
 

@@ -13,6 +13,7 @@ from provision.cluster.images.names import add_name, push_mark
 from provision.cluster.images.source import ImageSource
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.errors import TaskFailed
+from provision.notices import Notice
 from provision.stacks.image_lookup import find_or_pull
 from provision.stacks.nodes import Nodes
 from provision.stacks.specs import Row, image_of, mounts
@@ -117,7 +118,7 @@ class RemoveImage(Step):
                 nodes.engines[self.node].delete(path)
             except EngineError as error:
                 if error.status == 409:
-                    nodes.progress(f"warning: {self.node} keeps {self.tag}: {error.reason}")
+                    nodes.progress(Notice.warning(f"{self.node} keeps {self.tag}: {error.reason}"))
                     return
                 if error.status != 404:
                     raise
@@ -145,5 +146,7 @@ def unmounted_note(volumes: Mapping[str, Sequence[str]]) -> str:
     """Return the one note about the unmounted ``VOLUME``s of services, or ""."""
     text = "; ".join(f"{', '.join(own)} of {name}" for name, own in volumes.items() if own)
     return text and (
-        f"note: each task gets a new volume for {text}; if that is data, add the path to `volumes`"
+        Notice.note(
+            f"each task gets a new volume for {text}; if that is data, add the path to `volumes`"
+        )
     )

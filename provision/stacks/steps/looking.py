@@ -11,6 +11,7 @@ from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.usage import Usage
 from provision.agent.docker.stack_parts import remove
 from provision.cluster.placement.updates import update
+from provision.notices import Notice
 from provision.stacks import final_look
 from provision.stacks.final_look import Sight
 from provision.stacks.nodes import Nodes
@@ -66,7 +67,9 @@ class LookAgain(Step):
         for node in sorted(
             {c.node for c in earlier} & (before.copies.keys() - after.copies.keys())
         ):
-            nodes.progress(f"warning: cannot check the data on {node}, which no longer answers")
+            nodes.progress(
+                Notice.warning(f"cannot check the data on {node}, which no longer answers")
+            )
         names = {*before.specs, *after.specs}
         changed = {name for name in names if _tasks(before, name) != _tasks(after, name)}
         holders = {
@@ -81,7 +84,7 @@ class LookAgain(Step):
         unnamed = {str(files) for files in late if (files.node, files.source) not in self.named}
         for place in sorted(unnamed):
             nodes.progress(
-                f"warning: files that a task has saved as it ended stay behind in {place}"
+                Notice.warning(f"files that a task has saved as it ended stay behind in {place}")
             )
         final_look.require_none(
             [files for files in unseen if (files.node, files.source) not in self.named],

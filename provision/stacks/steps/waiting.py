@@ -20,6 +20,7 @@ from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.task_ends import attempts_of
 from provision.agent.task import ModuleFailed
 from provision.errors import ProvisionError, TaskFailed
+from provision.notices import Notice
 from provision.stacks.image_lookup import resolve
 from provision.stacks.nodes import Nodes
 from provision.stacks.specs import Row, changes, image_of
@@ -76,7 +77,7 @@ class AwaitHealth(Step):
         except ModuleFailed as failure:
             if not self.may_fail:
                 raise TaskFailed(failure.message, hint=self._hint(nodes, failure)) from None
-            nodes.progress(f"warning: the previous version does not run: {failure.message}")
+            nodes.progress(Notice.warning(f"the previous version does not run: {failure.message}"))
 
     def _hint(self, nodes: Nodes, failure: ModuleFailed) -> str:
         service, text = failure.result.get("service"), failure.message

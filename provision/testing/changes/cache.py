@@ -25,6 +25,7 @@ from provision.errors import ProvisionError
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.testing.changes import comparison, record
 from provision.testing.changes.file_changes import Sides
 from provision.testing.changes.record import MachineRecord, Record
@@ -69,7 +70,7 @@ class Entry:
             try:
                 restored = self._restored(replacements)
             except (ProvisionError, ValueError) as error:  # Docker may have lost it, or its subnet.
-                show(f"note: the cached machines cannot be restored: {error}")
+                show(Notice.note(f"the cached machines cannot be restored: {error}"))
         if restored is None:
             _remove_cluster(self.store)
         return restored
@@ -81,7 +82,9 @@ class Entry:
         if differences := _changed_by_boot(saved, booted):
             self._unsuitable.touch()
             listed = "; ".join(differences[:3])
-            show(f"note: these machines are not cached, because a boot changes them: {listed}")
+            show(
+                Notice.note(f"these machines are not cached, because a boot changes them: {listed}")
+            )
             return None
         machines = {name: now.with_history(saved.machines[name]) for name, now in booted.items()}
         return Record(machines, saved.secrets)

@@ -19,6 +19,7 @@ from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.guests import name_of
 from provision.machines.docker.network import network_name
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.testing.molecule.images import INIT, Image
 from provision.testing.tools import show
 from provision.transport.pool import SessionPool
@@ -116,7 +117,9 @@ class Containers:
         else:
             needs_capabilities = settings["systemd"] and bool(INIT.search(" ".join(program)))
         if needs_capabilities:
-            show(f"note: platform {platform} has a node's capabilities, but is not privileged")
+            show(
+                Notice.note(f"platform {platform} has a node's capabilities, but is not privileged")
+            )
             profile = json.dumps(json.loads(capabilities.seccomp_profile().read_text()))
             args |= {
                 "privileged": False,

@@ -22,6 +22,7 @@ from provision.inventory.vault import Vault
 from provision.located import LocatedStr, VaultText
 from provision.machines.docker.guests import connection
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.testing.molecule.config import Config, merged
 from provision.testing.molecule.containers import Containers
 from provision.testing.molecule.images import Images
@@ -259,11 +260,13 @@ class ScenarioInventory:
     def _packages_to_remove(self, platform: Platform) -> list[str]:
         """Return the packages that a stand-in loses, and tell the user how it differs."""
         if missing := missing_packages(self._config, platform):
-            show(f"note: {platform.name} runs without {', '.join(missing)}")
+            show(Notice.note(f"{platform.name} runs without {', '.join(missing)}"))
         if doubtful := doubtful_packages(self._config, platform):
             show(
-                f"warning: {platform.name} has {', '.join(doubtful)}, which {platform.image} may "
-                "lack; pull that image to test on it"
+                Notice.warning(
+                    f"{platform.name} has {', '.join(doubtful)}, which {platform.image} may "
+                    "lack; pull that image to test on it"
+                )
             )
         return missing
 

@@ -13,6 +13,7 @@ from provision.access.view import ClusterView, Finding, Node
 from provision.agent.cluster import service_ports
 from provision.agent.cluster.firewalls import find as find_firewalls
 from provision.errors import ProvisionError
+from provision.notices import Notice
 from provision.verify.checks.paths import ESP, Link, Measurement
 
 MAX_LINES = 6
@@ -255,11 +256,13 @@ def about_service_ports(
     for (firewall, is_published, is_ipv6, ports), names in groups.items():
         kind, subject = firewall[0], f"{', '.join(ports)} on {grouping.names(names)}"
         if is_published:
-            yield f"note: Docker publishes {subject}, which bypasses the input rules of {kind}"
+            yield Notice.note(
+                f"Docker publishes {subject}, which bypasses the input rules of {kind}"
+            )
             continue
         script = " && ".join(_opening(firewall, port, is_ipv6) for port in ports)
-        yield (
-            f"warning: {kind} blocks {subject}; to admit everyone, run "
+        yield Notice.warning(
+            f"{kind} blocks {subject}; to admit everyone, run "
             f"`provision run {','.join(names)} --become -m shell -a '{script}'`"
             + (f", and {_PERSISTENCE[kind]}" if kind in _PERSISTENCE else "")
         )

@@ -23,6 +23,7 @@ from provision.cluster.steps.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.survey import network_check
 from provision.cluster.swarm.autolock import wait_for_managers
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
+from provision.notices import Notice
 from provision.report.command_output import PhaseOutput
 from provision.runner.events import Event, HostFinished, RunFinished, Subscriber
 from provision.terminal import quantity
@@ -97,7 +98,9 @@ def form_consul(operation: Operation, attempt: Attempt, output: PhaseOutput) -> 
             view = operation.view
             repairs.extend(reconcile(view, view.servers[0], check=attempt.check))
             for line in summary(repairs):
-                output.progress("", f"note: {'to repair' if attempt.check else 'repaired'}: {line}")
+                output.progress(
+                    "", Notice.note(f"{'to repair' if attempt.check else 'repaired'}: {line}")
+                )
 
     try:
         _form(operation, attempt, output, "consul", repair, subscribers=[note_election])
@@ -129,7 +132,7 @@ def join_consul(operation: Operation, attempt: Attempt, output: PhaseOutput) -> 
             output.result = ""
             problems.append(f"cannot join {grouping.names(joining.new)} to Consul: {error.message}")
     if problems:
-        output.progress("", f"warning: {'; '.join(problems)}; {joining.hint}")
+        output.progress("", Notice.warning(f"{'; '.join(problems)}; {joining.hint}"))
 
 
 def _join(
@@ -232,7 +235,7 @@ def _telling_waits(output: PhaseOutput) -> Iterator[None]:
             activity = output.waiting_for()
             if activity == previous and activity not in told:
                 told.add(activity)
-                output.progress("", f"note: still waiting for: {activity}")
+                output.progress("", Notice.note(f"still waiting for: {activity}"))
             previous = activity
 
     watcher = threading.Thread(target=watch, name="waits", daemon=True)
@@ -255,7 +258,7 @@ def _wait(operation: Operation, attempt: Attempt, output: PhaseOutput, part: str
 
     def tell(line: str) -> None:
         if has_told.acquire(blocking=False):  # The checks fail for the same reason.
-            output.progress("", f"note: {line}")
+            output.progress("", Notice.note(line))
 
     with ThreadPool(len(checks), thread_name_prefix="check") as pool:
         results = [

@@ -19,6 +19,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.drain import look_at
 from provision.errors import Unreachable, UsageError
+from provision.notices import Notice
 from provision.verify.checks import containers, network_agents
 from provision.verify.checks.formation import is_consul_unformed
 
@@ -37,7 +38,7 @@ def observe(
     if not check:
         obstacles.refuse(causes)
     for cause in causes:
-        operation.progress(f"warning: bootstrap cannot repair this: {cause}")
+        operation.progress(Notice.warning(f"bootstrap cannot repair this: {cause}"))
     swarms = {node: state.docker.swarm for node, state in states.items()}
     working = [n for n, s in swarms.items() if s.get("ControlAvailable") and not s.get("Error")]
     restarting, draining, unfinished = list[str](), list[str](), False

@@ -18,6 +18,7 @@ from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import departures
 from provision.cluster.swarm.drain import Slot
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify.checks.base import Check
 from provision.verify.checks.workload import Workload, remove_labelled
@@ -49,7 +50,9 @@ class BackgroundLoad:
         self._data_tasks = data_tasks(look(run.cluster, run.sessions, parts=["engine"]))
         for (task, node), data in self._data_tasks.items():
             if run.target is None or run.target.name == node:
-                run.note(f"warning: {task} may move away from {node}, and from its data in {data}")
+                run.note(
+                    Notice.warning(f"{task} may move away from {node}, and from its data in {data}")
+                )
         self.service = Service(run)
         self.writers = Writers(run)
 
@@ -68,7 +71,9 @@ class BackgroundLoad:
             now = data_tasks(look(self._run.cluster, self._run.sessions, parts=["engine"]))
             for (task, node), data in self._data_tasks.items():
                 if (task, node) not in now:
-                    self._run.note(f"warning: {task} has left {node}, which has its data in {data}")
+                    self._run.note(
+                        Notice.warning(f"{task} has left {node}, which has its data in {data}")
+                    )
         return pause
 
 

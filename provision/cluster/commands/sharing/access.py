@@ -33,6 +33,7 @@ from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.install import configure
 from provision.errors import MachineError, ProvisionError
 from provision.machines.driver import ENGINE_PORT, Progress
+from provision.notices import Notice
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
@@ -140,8 +141,10 @@ def _warn_unless_rotatable(execution: Execution, person: str) -> None:
     except MachineError as error:
         execution.progress(
             "",
-            f"warning: {person} loses SSH and Docker, but Consul's secrets cannot be replaced "
-            f"until Consul is repaired: {error.message}",
+            Notice.warning(
+                f"{person} loses SSH and Docker, but Consul's secrets cannot be replaced "
+                f"until Consul is repaired: {error.message}"
+            ),
         )
 
 

@@ -50,6 +50,7 @@ from provision.machines.releases import ALL_RELEASES, DEFAULT_RELEASE
 from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
 from provision.machines.vagrant.driver import VagrantDriver
+from provision.notices import Notice
 from provision.runner.events import Subscriber
 from provision.terminal import clean
 from provision.transport.pool import SessionPool
@@ -225,9 +226,11 @@ class _RegainDocker(Step[Operation]):
             autolock.save_key(operation)
         elif any(node.is_in_swarm for node in survey.nodes.values()):
             operation.progress(
-                "warning: no swarm manager answers, so Docker keeps its old certificates; once "
-                "the swarm works, run `provision swarm unlock-key` if it has autolock, then "
-                "`provision up`"
+                Notice.warning(
+                    "no swarm manager answers, so Docker keeps its old certificates; once "
+                    "the swarm works, run `provision swarm unlock-key` if it has autolock, then "
+                    "`provision up`"
+                )
             )
         files = docker_tls.TlsFiles.of(cluster.store)
         docker_tls.ensure(cluster, renew_client=files.read(files.authority) is None)
@@ -410,7 +413,7 @@ def _members(
             running |= {str(row["Name"]) for row in rows if row["Status"] == _CONSUL_ALIVE}
     _refuse_missing(cluster, running - survey.nodes.keys())
     for name in sorted({member.name for member in swarm} - survey.nodes.keys()):
-        progress(clean(name), "warning: this node is down, and is left out of the cluster")
+        progress(clean(name), Notice.warning("this node is down, and is left out of the cluster"))
     swarm.sort(key=lambda member: member.state == "ready")  # A lost node may have the same name.
     return {member.name: member for member in swarm if member.name in survey.nodes}
 

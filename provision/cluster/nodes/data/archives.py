@@ -23,6 +23,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
 from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -108,7 +109,9 @@ def copy_at_rest(
         ]
         if not names:
             return
-        operation.progress(clean(f"note: {node}: {', '.join(names)} started during the copy"))
+        operation.progress(
+            clean(Notice.note(f"{node}: {', '.join(names)} started during the copy"))
+        )
     raise _still_writing(node, names)
 
 
@@ -168,7 +171,7 @@ def switch(operation: Operation, node: str, sources: Sequence[str], *, empty: bo
     target, action = operation.cluster.node(node), "put the files in place"
     arguments = list(sources), stamp, empty
     for path in operation.view.call(target, data_staging.switch, *arguments, action=action):
-        operation.progress(clean(f"note: {node}: the previous files are in {path}"))
+        operation.progress(clean(Notice.note(f"{node}: the previous files are in {path}")))
 
 
 def pipe(write: Callable[[IO[bytes]], object], read: Callable[[IO[bytes]], object]) -> None:

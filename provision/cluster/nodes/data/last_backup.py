@@ -16,6 +16,7 @@ from provision.cluster.nodes.data import repository_disks
 from provision.cluster.steps.operation import Operation
 from provision.errors import ProvisionError
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.terminal import quantity
 
 _LAST_BACKUP = "last-backup.json"
@@ -96,7 +97,9 @@ def record(
         if is_complete:
             LastBackup(now.isoformat(timespec="seconds"), repository, not_saved).write(store)
     except (OSError, ProvisionError) as error:
-        operation.progress(f"warning: cannot record the backup in {store.directory}: {error}")
+        operation.progress(
+            Notice.warning(f"cannot record the backup in {store.directory}: {error}")
+        )
     # If no backup has been complete yet, the alert counts from the first attempt.
     _send_time(operation, (0 if is_complete else _known_time(operation)) or int(now.timestamp()))
 
@@ -125,7 +128,7 @@ def _send_time(operation: Operation, seconds: int) -> None:
     view = operation.view
     line = f"{operation.cluster.store.read_identity()} {seconds}\n"
     if not _on_nodes(view, lambda n: view.call(n, write_record, _ON_NODES, line, action="write")):
-        operation.progress(f"warning: cannot write {_ON_NODES} for monitoring on any node")
+        operation.progress(Notice.warning(f"cannot write {_ON_NODES} for monitoring on any node"))
 
 
 def _on_nodes(view: ClusterView, call: Callable[[Node], Any]) -> list[Any]:

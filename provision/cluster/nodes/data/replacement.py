@@ -23,6 +23,7 @@ from provision.cluster.placement import pins
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.swarm.state import data_root
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 
 DATA, IMAGES = "data.tar", "images.tar"
@@ -110,8 +111,10 @@ def put_back(operation: Operation) -> None:
         node = nodes[saved.node]
         if not is_replaced(operation, saved):
             operation.progress(
-                f"warning: the replacement of {node.name} was interrupted; run `provision node "
-                f"replace {node.name}` to continue it, or `provision bootstrap` to cancel it"
+                Notice.warning(
+                    f"the replacement of {node.name} was interrupted; run `provision node "
+                    f"replace {node.name}` to continue it, or `provision bootstrap` to cancel it"
+                )
             )
             continue
         saved.write()
@@ -141,7 +144,7 @@ def conclude(operation: Operation) -> None:
         if operation.view.run(nodes[saved.node], "test", "-e", saved.mark).rc == 0:
             for identity in saved.stopped:  # The user may have removed it.
                 operation.view.run(nodes[saved.node], "docker", "start", "--", identity)
-            operation.progress(f"note: canceled the replacement of {saved.node}")
+            operation.progress(Notice.note(f"canceled the replacement of {saved.node}"))
         elif saved.is_pending:
             continue
         saved.remove()

@@ -22,6 +22,7 @@ from provision.cluster.nodes.data.saved_volumes import Source
 from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm.state import data_root
 from provision.errors import MachineError, UsageError
+from provision.notices import Notice
 from provision.terminal import clean
 
 _TASK_LABEL = "com.docker.swarm.task.id"
@@ -119,7 +120,9 @@ def _fitting(operation: Operation, node: Node, selection: Selection, room: int) 
     if sum(source.size for source in sources.values()) > room:
         return selection  # The refusal names the whole size.
     for name in sorted(selection.sources.keys() - sources.keys()):
-        line = f"warning: folder {name} on {node.name} is deleted, because its copy has no room"
+        line = Notice.warning(
+            f"folder {name} on {node.name} is deleted, because its copy has no room"
+        )
         operation.progress(clean(f"{line} in {operation.cluster.store.directory}"))
     return Selection(selection.volumes, sources)
 
