@@ -19,6 +19,7 @@ from provision.cli.context import COMMAND_LINE, Settings, common_options, settin
 from provision.cli.deprecated import HIDDEN_COMMANDS, with_old_spellings
 from provision.cli.docker_group import join_docker_group
 from provision.cli.groups import LazyGroup, Table
+from provision.cli.help_sections import write_options
 from provision.cli.interrupts import deliver_reliably
 from provision.cluster.inventories import passwords
 from provision.errors import EXIT_ABORTED, ProvisionError, did_you_mean
@@ -110,6 +111,13 @@ class RootGroup(LazyGroup):
         if args and args[0] in SHORTCUTS:
             args = [*SHORTCUTS[args[0]].split(), *args[1:]]
         return super().resolve_command(ctx, args)
+
+    def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        self.format_usage(ctx, formatter)
+        self.format_help_text(ctx, formatter)
+        self.format_commands(ctx, formatter)
+        self.format_epilog(ctx, formatter)
+        write_options(ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, COMMANDS))

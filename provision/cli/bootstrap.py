@@ -5,14 +5,17 @@ from __future__ import annotations
 import click
 
 from provision.cli.context import common_options, settings
+from provision.cli.help_sections import SectionedCommand
 from provision.cli.html_report import html_option
 from provision.cli.operation import gated
 from provision.cli.output import steps
 from provision.cli.shape_options import AUTOLOCK_HELP
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 
+_HEADINGS = {"Common options": ("--check", "--drain-managers", "--extra-vars", "--yes")}
 
-@click.command("bootstrap")
+
+@click.command("bootstrap", cls=SectionedCommand, headings=_HEADINGS)
 @click.argument("what", type=click.Choice(["consul", "swarm", "both"]), default="both")
 @click.option("--check", is_flag=True, help="Show what would change, without changing it.")
 @click.option(
@@ -33,7 +36,7 @@ from provision.cli.variables import cluster_extra_vars, extra_vars_option
 @click.option(
     "--skip-network-check",
     is_flag=True,
-    help="Neither try the ports between the nodes nor measure the MTU.",
+    help="Do not test the ports between the nodes or measure the MTU.",
 )
 @extra_vars_option
 @html_option
@@ -51,12 +54,28 @@ def command(
 ) -> None:
     """Form the Consul cluster and the Docker Swarm.
 
-    WHAT is consul, swarm, or both (the default). This command waits until their checks pass.
-    It changes nothing on a cluster that is already formed and healthy. It first tries the
-    cluster's ports between the nodes, and shows how to open those that a firewall blocks.
+    Run this command after `provision up`. It joins the nodes into a cluster, and waits until the
+    cluster is healthy. Run it again to join new nodes or to repair the cluster. It changes nothing
+    on a cluster that is complete and healthy.
 
-    On a new cluster, `bootstrap swarm` forms Consul too. Later, it starts Consul on new nodes, and
-    restarts no running agent. A cluster that is declared without Consul gets only a swarm.
+    \b
+    Examples:
+      provision bootstrap          # form or repair the whole cluster
+      provision bootstrap --check  # show what would change
+      provision bootstrap consul   # form or repair only Consul
+
+    The optional argument selects the part of the cluster:
+
+    \b
+      both    Consul and the swarm. This is the default.
+      consul  Only Consul.
+      swarm   The swarm. On a new cluster, this forms Consul too. Later, it
+              starts Consul on new nodes, but restarts no running agent.
+
+    A cluster that was created with --no-consul gets only a swarm.
+
+    The command first tests the cluster's ports between the nodes. If a firewall blocks one, it
+    shows how to open that port.
     """
     from provision.cli.console import open_output
     from provision.cluster.commands.bootstrap.command import bootstrap

@@ -229,7 +229,7 @@ def common_options(function: F) -> F:
             is_flag=True,
             expose_value=False,
             callback=_disable_color,
-            help="Print plain text without colors. [env: NO_COLOR]",
+            help="Print without colors. [env: NO_COLOR]",
         ),
         click.option(
             "-v",

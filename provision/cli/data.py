@@ -12,6 +12,7 @@ import click
 
 from provision.cli.console import open_output
 from provision.cli.context import common_options, complete_nodes, settings
+from provision.cli.help_sections import SectionedCommand
 from provision.cli.operation import consent, gated, open_operation, open_target
 from provision.cli.output import paragraph, steps, table
 from provision.cli.repository import open_repository, password_option, repository_option
@@ -40,7 +41,13 @@ def _keep_options(function: Callable[..., Any]) -> Callable[..., Any]:
     return function
 
 
-@click.command("backup")
+_BACKUP_HEADINGS = {
+    "Common options": ("--repository", "--password-file", "--check"),
+    "Options that delete old backups": [f"--keep-{period}" for period in _PERIODS],
+}
+
+
+@click.command("backup", cls=SectionedCommand, headings=_BACKUP_HEADINGS)
 @repository_option
 @password_option
 @_keep_options
@@ -65,14 +72,29 @@ def backup(
 ) -> None:
     """Back up the whole cluster with its data.
 
-    The backup contains the cluster's state and secrets, Consul, the swarm, the volumes and folders
-    of services and stacks on each node, and the images that no public registry has. --check lists
-    every mount and image, and why any is left out. Nothing restarts: a service is only paused while
-    the files that changed during the copy are copied again.
-
-    With --keep options, this cluster's other backups are deleted, except the last one with data
-    that is no longer saved. Keep the password in another place, because nothing can be restored
+    The backup goes to an encrypted repository, and needs restic on this machine. The first backup
+    sets the password. Keep a copy of the password elsewhere, because you cannot restore anything
     without it.
+
+    \b
+    Examples:
+      provision cluster backup          # ask for the password
+      provision cluster backup --check  # list what would be saved
+      provision cluster backup -r /mnt/backups --password-file ~/shop.password
+      provision cluster backup --keep-daily 7 --keep-weekly 4
+
+    A backup contains the cluster's state and secrets, Consul's data, the swarm's state, the volumes
+    and folders of your services, and the images that no public registry has. --check also says why
+    a mount or an image is left out.
+
+    No service restarts. At the end of its copy, a service is paused while the files that have
+    changed are copied again.
+
+    Old backups are deleted only if you use a --keep option, and only those of this cluster. The
+    last backup of a volume or folder that still exists is never deleted.
+
+    Use `provision cluster backups` to list the backups, and `provision cluster restore` to restore
+    one.
     """
     from provision.data.commands import take_backup
 

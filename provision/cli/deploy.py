@@ -13,6 +13,7 @@ from provision import hostport
 from provision.cli.context import common_options, settings
 from provision.cli.deployed import exec_, prune_builds, releases, rollback
 from provision.cli.groups import CommandGroup
+from provision.cli.help_sections import SectionedCommand
 from provision.cli.operation import (
     consent,
     gated,
@@ -57,7 +58,12 @@ def command() -> None:
     """
 
 
-@command.command("stack")
+_STACK_HEADINGS = {
+    "Common options": ("--compose-file", "--env-file", "--build", "--check", "--diff", "--prune")
+}
+
+
+@command.command("stack", cls=SectionedCommand, headings=_STACK_HEADINGS)
 @click.option(
     "-c",
     "--compose-file",
@@ -129,20 +135,31 @@ def stack(
 ) -> int:
     """Deploy a stack from Compose files, and wait until it runs.
 
-    Without -c, this reads compose.yaml (or another usual name), its override file, and .env from
-    the current folder. ${VARIABLES} in the files are replaced from the environment, then from .env
-    or --env-file. Only differences are applied, so a second run changes nothing. After a failure,
-    it continues paused updates and repeats failed jobs. Conditions in depends_on set the order.
+    STACK is the name that you give the stack. The command applies only what has changed, so a
+    second run changes nothing. It starts services in the order that the conditions in depends_on
+    require.
 
-    Only a deployment changes the version that runs: an image from a registry is pinned to its
-    digest, and a pushed or built one runs under a tag of its own.
+    \b
+    Examples:
+      provision deploy stack shop                 # deploy ./compose.yaml
+      provision deploy stack shop --build         # build its images first
+      provision deploy stack shop -c prod.yaml    # deploy another file
+      provision deploy stack shop --check --diff  # show what would change
 
-    A service stays on the node that has its volumes and folders, unless it has
-    `provision.data: disposable` among its labels. A renamed service takes over after the old one
-    has stopped, and data that stays behind is named.
+    Without -c, the command reads compose.yaml or docker-compose.yml, its override file, and .env
+    from the current folder. ${VARIABLES} in the files get their values from the environment, or
+    else from .env or --env-file.
+
+    By default, each service is pinned to the exact image that you deploy. It keeps that image until
+    the next deployment, even if the tag changes.
+
+    A service stays on the node that has its volumes and folders, unless it has the label
+    `provision.data: disposable`. If you rename a service, the old one stops before the new one
+    starts. The command tells you about data that is left behind.
 
     The exit code is 2 if tasks cannot start, an update fails or is rolled back, or a published port
-    does not accept connections.
+    does not accept connections. Run the command again to continue paused updates and repeat failed
+    jobs.
     """
     from provision.report.text import diff_lines
     from provision.stacks import builds, commands, project
@@ -201,14 +218,19 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     web      a web service on port 8080 of every node
     traefik  Traefik on port 80 of every node, with routes from Consul's catalog
 
-    No registry is needed. The stacks are in playbooks/stacks/. Their variables, such as WEB_PAGE,
-    come from the environment. Set those of Traefik in every deployment:
+    No registry is needed. The stacks read their variables, such as WEB_PAGE, from the environment.
+    Set those of Traefik in every deployment:
 
     \b
     TRAEFIK_ACME_EMAIL   get and renew certificates for HTTPS, on one node
     TRAEFIK_CERTIFICATE  serve HTTPS with this PEM file and TRAEFIK_KEY
     TRAEFIK_ROUTES       a file with routes to services that publish no port
     TRAEFIK_IMAGE        another image than Traefik's own
+
+    \b
+    Examples:
+      provision deploy example web
+      provision deploy example traefik
     """
     from provision.cluster.commands.change import change_services
     from provision.stacks import examples

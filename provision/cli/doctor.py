@@ -18,6 +18,10 @@ def command(ctx: click.Context, /) -> int:
     Shows which drivers work, which one `up` chooses, and how to install what is missing. If there
     is a cluster, this also checks the kernels of its nodes. The exit code is 1 if no driver can
     create machines.
+
+    \b
+    Examples:
+      provision doctor
     """
     from provision.cluster.survey import preflight
     from provision.machines.host import examine

@@ -33,6 +33,11 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
     Existing servers stay, with their containers and volumes. The swarm, its services and secrets,
     and Consul's data are deleted from them, unless they were there before provision came. After
     --forget, they keep running, and `provision cluster reclaim` manages them again.
+
+    \b
+    Examples:
+      provision down                      # remove the current cluster
+      provision down --cluster lab --yes  # remove "lab" without asking
     """
     from provision.cluster.cluster import NoSuchCluster
     from provision.cluster.commands.down import down

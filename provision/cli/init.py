@@ -59,8 +59,8 @@ _EXAMPLES = {
     multiple=True,
     type=click.Choice(list(FILES)),
     help="Also write a playbook, an inventory of servers or of new machines, or a CI file that "
-    "tests the playbook. `substitutes` writes plain values for what is encrypted, and `servers` "
-    "declares the inventory's hosts as the cluster. Repeatable.",
+    "tests the playbook. `substitutes` writes unencrypted values to use in place of secrets, and "
+    "`servers` declares the inventory's hosts as the cluster. Repeatable.",
 )
 @click.option(
     "-i",
@@ -95,6 +95,12 @@ def command(
 
     In a repository with an inventory, CI files rehearse its main playbook, and what is encrypted
     gets substitutes. Its hosts become the cluster's servers only with `--with servers`.
+
+    \b
+    Examples:
+      provision init
+      provision init --with machines --with playbook  # start a new project
+      provision init --with github                    # add a CI job
     """
     from provision.cluster.project.project_file import FILE, SCHEMA
 

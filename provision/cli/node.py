@@ -49,7 +49,13 @@ def command() -> None:
 @common_options
 @click.pass_context
 def ls(ctx: click.Context, /, as_json: bool) -> None:
-    """List nodes with their roles, state, and tasks."""
+    """List nodes with their roles, state, and tasks.
+
+    \b
+    Examples:
+      provision node ls
+      provision node ls --json
+    """
     from provision.cluster.nodes.listing import rows
     from provision.cluster.steps.operation import SwarmOperation
 
@@ -259,8 +265,9 @@ def replace(
     """Destroy a node's machine and create it again, with its data.
 
     The new node has the same name, role, and labels. Its volumes and mounted folders are copied by
-    way of this machine, and services that use them are down until it has joined. Plain containers
-    are not copied. Refuses if the cluster would lose quorum, even with --force.
+    way of this machine, and services that use them are down until it has joined. Containers that
+    belong to no service are not copied. Refuses if the cluster would lose quorum, even with
+    --force.
 
     If this command is interrupted, run it again to continue.
     """

@@ -55,6 +55,11 @@ class _Option(click.Option):
         return super().get_help_record(ctx) if is_listed else None
 
 
+def is_password_option(option: click.Parameter) -> bool:
+    """Return whether an option is one of these, and not a command's own."""
+    return isinstance(option, _Option)
+
+
 def password_options(take: Callable[[click.Context, str, Any], None]) -> Callable[[F], F]:
     """Return a decorator that adds the options.
 

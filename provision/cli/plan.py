@@ -105,6 +105,11 @@ def command(
     requirement is missing, such as memory on this host, it warns instead. It names the volumes,
     containers and services that would stop, move or be deleted. Nothing changes, so --yes,
     --delete-volumes and --timeout have no effect.
+
+    \b
+    Examples:
+      provision plan            # show the changes after an edit
+      provision plan --nodes 5  # show what growing to five nodes does
     """
     from provision.cluster.commands.plan import plan
 

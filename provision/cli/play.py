@@ -181,6 +181,12 @@ def command(
     succeed, 2 if a host fails, and 4 if a host is unreachable or a playbook or an inventory is not
     valid. Unlike `ansible-playbook`, it exits with 5 if no play has any hosts because the
     inventory is missing or empty, a pattern names an unknown host, or --limit excludes all hosts.
+
+    \b
+    Examples:
+      provision play site.yml                 # run on the cluster
+      provision play site.yml --check --diff  # show what would change
+      provision play site.yml -i hosts.ini    # run on another inventory
     """
     from provision.cli.playbook_reader import PlaybookReader
 

@@ -61,8 +61,8 @@ def command(
     the files, packages, users, units and ports that your edits change, and what they leave behind.
 
     Missing roles and collections of requirements.yml are installed into a cache. If the project
-    has a file vault-substitutes.yml, its plain values replace everything that is encrypted, and no
-    vault password is read. `provision init --with substitutes` writes that file.
+    has a file vault-substitutes.yml, its unencrypted values replace everything that is encrypted,
+    and no vault password is read. `provision init --with substitutes` writes that file.
 
     PLAY_OPTIONS are options of `provision play`, such as --tags. With --limit, only these hosts get
     machines. The exit codes are those of `provision test`.

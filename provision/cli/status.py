@@ -44,6 +44,12 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
     port that accepts no connections is a failure. If a command can repair the cluster, the last
     line shows that command. -v lists all nodes and all checks, including those that fail because a
     node is stopped or new.
+
+    \b
+    Examples:
+      provision status
+      provision status --watch
+      provision status --json
     """
     from provision.cluster.commands.status import status
 

@@ -45,11 +45,17 @@ def command(ctx: click.Context, /, **options: Any) -> None:
     ROLE is a role's folder. PLAY_OPTIONS are options of `provision play`, such as --tags.
 
     SCENARIO is a Molecule scenario's folder. It runs with its own steps and checks, on the images
-    of its platforms, or else on plain nodes. In the checkout of a role or collection, the default
-    is molecule/default.
+    of its platforms, or else on machines without Docker and Consul. In the checkout of a role or
+    collection, the default is molecule/default.
 
     The exit code is 2 if a task or a test fails or all tests are skipped, 3 if the only fault is
     that the second run changes something, and 4 if the playbook is not valid.
+
+    \b
+    Examples:
+      provision test site.yml
+      provision test site.yml --like provision.yaml  # use the project's nodes
+      provision test roles/nginx --plain             # omit Docker and Consul
     """
     from provision.cli.testing.front_end import run_test
 

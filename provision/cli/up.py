@@ -11,6 +11,7 @@ import click
 
 from provision import grouping
 from provision.cli.context import common_options, settings
+from provision.cli.help_sections import SectionedCommand
 from provision.cli.html_report import html_option
 from provision.cli.operation import consent, gated
 from provision.cli.output import heading, node_table, paragraph, steps
@@ -20,8 +21,29 @@ from provision.terminal import clean
 if TYPE_CHECKING:
     from provision.cluster.up import Up
 
+_HEADINGS = {
+    "Common options": ("--nodes", "--managers", "--cpus", "--memory", "--check", "--yes"),
+    "Options for machines": (
+        "--driver",
+        "--driver-option",
+        "--release",
+        "--node-release",
+        "--image",
+        "--disk",
+        "--subnet",
+    ),
+    "Options for inventories": ("--create", "--rehearse", "--limit", "--extra-vars"),
+    "Options for Docker and Consul": (
+        "--no-install",
+        "--consul",
+        "--insecure-consul",
+        "--autolock",
+        "--drain-managers",
+    ),
+}
 
-@click.command("up")
+
+@click.command("up", cls=SectionedCommand, headings=_HEADINGS)
 @up_options
 @html_option
 @common_options
@@ -30,18 +52,28 @@ if TYPE_CHECKING:
 def command(ctx: click.Context, /, **options: Any) -> None:
     """Create machines and install Docker and Consul on them.
 
-    Run this command again to continue after an interruption, or with another number of --nodes to
-    resize the cluster. Nodes that are no longer needed are drained, removed from the swarm and
-    Consul, and destroyed. If a service or container uses a volume on them, this needs
-    --delete-volumes. `provision plan` shows all changes beforehand.
+    The machines are VMs or containers on this computer, or servers that you name. Afterward, run
+    `provision bootstrap` to join them into a cluster.
 
-    Other values of --cpus and --memory resize containers in place, and restart VMs one at a time.
-    `-e ansible_user=USER` changes the login of the running machines that provision has created.
+    \b
+    Examples:
+      provision up --nodes 3              # create three machines
+      provision up --nodes 5              # grow the cluster to five
+      provision up root@host1 root@host2  # use existing servers
+      provision up hosts.ini              # use the servers of an inventory
+      provision up hosts.ini --create     # create machines in their place
 
-    A SERVER is an existing server, as [user@]host[:port], or an Ansible inventory. The groups and
-    variables of an inventory apply to this and all later commands. With --create, its nodes become
-    new machines, which machine_cpus, machine_memory, machine_disk and machine_release size. With
-    --rehearse, each of its hosts becomes a machine that takes the place of that server.
+    SERVER is an existing server, written as [user@]host[:port], or an Ansible inventory. Later
+    commands also use the inventory's groups and variables. With --create, the variables
+    machine_cpus, machine_memory, machine_disk and machine_release describe each new machine.
+
+    Run this command again to continue after an interruption, or to change the cluster. `provision
+    plan` shows the changes first.
+
+    A smaller --nodes drains the extra nodes, removes them from the cluster, and destroys them. If a
+    service or container uses a volume on such a node, you also need --delete-volumes. A new --cpus
+    or --memory resizes containers while they run, and restarts VMs one at a time. `-e
+    ansible_user=USER` changes the login user of running machines that provision has created.
     """
     _show(bring_up(ctx, options), installed=not options["no_install"])
 

@@ -72,6 +72,12 @@ def command(
     `cluster`. FILE::TEST runs one test, without the built-in checks.
 
     The exit code is 0 if every check passes, otherwise 2. -v lists all checks and nodes.
+
+    \b
+    Examples:
+      provision verify                     # run the built-in checks
+      provision verify tests/              # also run your own tests
+      provision verify --junit report.xml  # write a report for CI
     """
     from provision.cli.console import open_output
     from provision.cluster.commands.verify import verify

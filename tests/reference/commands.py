@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from provision.cli.app import cli
+from provision.cli.help_sections import option_sections
 from provision.errors import EXIT_ABORTED
 from tests.reference.markdown import NOTE, table
 
@@ -101,9 +102,8 @@ def _listed_commands(context: click.Context) -> dict[str, list[str]]:
 
 
 def _options(context: click.Context) -> list[tuple[str, str]]:
-    params = context.command.get_params(context)
-    records = (p.get_help_record(context) for p in params if isinstance(p, click.Option))
-    return [(f"`{names}`", _escape(text)) for names, text in filter(None, records)]
+    records = [record for section in option_sections(context).values() for record in section]
+    return [(f"`{names}`", _escape(text)) for names, text in records]
 
 
 def _paragraphs(text: str | None) -> Iterator[str]:

@@ -173,7 +173,7 @@ def prepare(image: str | None, provider: str | None, force: bool) -> None:
     default=10,
     show_default=True,
     metavar="SIZE",
-    help="Disk size; a plain number means GiB.",
+    help="Disk size, such as 20G, or in GiB.",
 )
 @click.option("--include", multiple=True, metavar="PACKAGE", help="Add a package.")
 @click.option(

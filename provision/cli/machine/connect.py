@@ -32,6 +32,11 @@ def ssh(
     """Open a shell on a machine, or run a command there.
 
     NAME is the machine's name, or its number in the cluster. The exit code is that of COMMAND.
+
+    \b
+    Examples:
+      provision ssh swarm-node-1      # open a shell
+      provision ssh 1 docker node ls  # run a command on the first node
     """
     from provision.cluster.connections.reach import shell
     from provision.machines.docker.guests import log_in

@@ -52,7 +52,12 @@ def stop(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @click.pass_context
 @gated
 def kill(ctx: click.Context, /, names: tuple[str, ...]) -> None:
-    """Power machines off without a shutdown."""
+    """Power machines off without a shutdown.
+
+    \b
+    Examples:
+      provision machine kill swarm-node-2
+    """
     _stop(ctx, names, kill=True)
 
 

@@ -109,7 +109,13 @@ def _print_with_template(rows: Sequence[Row], template: str) -> None:
 @common_options
 @click.pass_context
 def ip(ctx: click.Context, /, names: tuple[str, ...]) -> None:
-    """Print the addresses of machines, one per line."""
+    """Print the addresses of machines, one per line.
+
+    \b
+    Examples:
+      provision machine ip swarm-node-1
+      curl "http://$(provision machine ip swarm-node-1):8080"
+    """
     from provision.machines.driver import ENGINE_PORT
 
     for machine in find_machines(ctx, names):
