@@ -48,7 +48,7 @@ SECTIONS = {
         "PROVISION_OFFLINE_PROGRAMS": "Programs that a rehearsal may start on this machine with a "
         "server's name or address, because they do not connect. Separate them with commas.",
         "PROVISION_AS_ANSIBLE": "`1` runs `provision play` "
-        "[without its tolerances](compatibility.md#run-without-tolerances).",
+        "[as strictly as Ansible](compatibility.md#run-as-strictly-as-ansible).",
         "PROVISION_PARENT": "Set by `node upgrade --playbook`, so that the playbook's commands do "
         "not wait for its [lock](design.md#commands-at-the-same-time).",
     },

@@ -149,7 +149,7 @@ def test_a_name_that_does_not_exist_is_found(name: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("page", "end"), [("security.md", None), ("reliability.md", "## Results of")]
+    ("page", "end"), [("security.md", None), ("reliability.md", "## What is not")]
 )
 def test_each_claim_names_a_test_that_exists(page: str, end: str | None) -> None:
     files = [file for file in _source_files() if file.is_relative_to(ROOT / "tests")]
