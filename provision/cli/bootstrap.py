@@ -7,7 +7,7 @@ import click
 from provision.cli.context import common_options, settings
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.html_report import html_option
-from provision.cli.operation import gated
+from provision.cli.operation import gated_with_own_check
 from provision.cli.output import steps
 from provision.cli.shape_options import AUTOLOCK_HELP
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
@@ -42,7 +42,7 @@ _HEADINGS = {"Common options": ("--check", "--drain-managers", "--extra-vars", "
 @html_option
 @common_options
 @click.pass_context
-@gated
+@gated_with_own_check
 def command(
     ctx: click.Context,
     /,
@@ -90,7 +90,6 @@ def command(
             settings(ctx).cluster,
             ("consul", "swarm") if what == "both" else (what,),
             output=output,
-            check=check,
             declared=switches,
             project=project,
             variables=cluster_extra_vars(extra_vars, settings(ctx)),

@@ -17,6 +17,7 @@ from provision.cli.help_sections import SectionedCommand
 from provision.cli.operation import (
     consent,
     gated,
+    gated_with_own_check,
     open_cluster,
 )
 from provision.cli.output import progress, steps
@@ -114,7 +115,7 @@ _STACK_HEADINGS = {
 @common_options
 @click.argument("name", metavar="STACK")
 @click.pass_context
-@gated
+@gated_with_own_check
 def stack(
     ctx: click.Context,
     /,
@@ -295,7 +296,7 @@ def _show_example_commands(cluster: Cluster, name: str) -> None:
 @common_options
 @click.argument("stacks", nargs=-1, required=True, metavar="STACK...")
 @click.pass_context
-@gated
+@gated_with_own_check
 def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -> None:
     """Remove stacks, and wait until their last task has stopped.
 
@@ -305,4 +306,4 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
 
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
-    remove_stacks(open_cluster(ctx), stacks, click.echo, consent(yes=yes), check=check)
+    remove_stacks(open_cluster(ctx), stacks, click.echo, consent(yes=yes))

@@ -9,7 +9,7 @@ from collections.abc import Callable
 import click
 
 from provision.cli.context import common_options, settings
-from provision.cli.operation import gated, open_cluster
+from provision.cli.operation import gated_with_own_check, open_cluster
 from provision.cli.output import progress, table
 from provision.terminal import clean, quantity
 
@@ -74,7 +74,7 @@ def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
 @common_options
 @_stack_argument
 @click.pass_context
-@gated
+@gated_with_own_check
 def rollback(
     ctx: click.Context,
     /,
@@ -111,7 +111,7 @@ def rollback(
 @common_options
 @_stack_argument
 @click.pass_context
-@gated
+@gated_with_own_check
 def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool) -> None:
     """Remove a stack's builds that no release needs from all nodes.
 

@@ -1,8 +1,7 @@
-"""Open the selected cluster, and connect commands that change it to the gate."""
+"""Open the selected cluster, and connect commands that change it to the executor."""
 
 from __future__ import annotations
 
-import inspect
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -30,34 +29,48 @@ delete_volumes_option = click.option(
 
 
 def gated(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Let the gate work for a command, and add --check unless the command has its own dry run.
+    """Let the executor work for a command, and add --check, which shows the command's steps.
 
-    The gate can ask, so the command's group adds --yes if it is missing.
+    The executor can ask, so the command's group adds --yes if it is missing.
     """
+
+    def remember(ctx: click.Context, _: click.Parameter, value: bool) -> None:
+        settings(ctx).check = value
+
+    text = "Show the steps, without changing anything."
+    add = click.option("--check", is_flag=True, expose_value=False, callback=remember, help=text)
+    return add(_with_caller(function, reports_dry_run=False))
+
+
+def gated_with_own_check(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Like ``gated``, for a command that declares --check and reports its dry run itself."""
+    return _with_caller(function, reports_dry_run=True)
+
+
+def _with_caller(function: Callable[..., Any], *, reports_dry_run: bool) -> Callable[..., Any]:
+    """Return a function that runs a command for the ``Caller`` that its options describe."""
 
     @wraps(function)
     def run(*arguments: Any, **options: Any) -> Any:
         from provision.cluster.executor.caller import Caller, DryRunFinished, calling
 
         ctx = click.get_current_context()
-        selection = settings(ctx)
+        caller = Caller(
+            selection=settings(ctx),
+            consent=consent(yes=False),
+            check=options["check"] if reports_dry_run else settings(ctx).check,
+            command=ctx.command_path,
+            reports_dry_run=reports_dry_run,
+        )
         try:
-            with calling(Caller(selection, consent(yes=False), selection.check, ctx.command_path)):
+            with calling(caller):
                 return function(*arguments, **options)
         except DryRunFinished:
             click.echo("dry run: nothing was changed")
             return None
 
-    def remember(ctx: click.Context, _: click.Parameter, value: bool) -> None:
-        settings(ctx).check = value
-
     vars(run)["is_gated"] = True
-    if "check" in inspect.signature(function).parameters:
-        return run
-    text = "Show the steps, without changing anything."
-    return click.option("--check", is_flag=True, expose_value=False, callback=remember, help=text)(
-        run
-    )
+    return run
 
 
 @contextmanager

@@ -14,6 +14,7 @@ from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
     consent,
     gated,
+    gated_with_own_check,
     open_cluster,
     open_operation,
     open_target,
@@ -177,7 +178,7 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
 )
 @common_options
 @click.pass_context
-@gated
+@gated_with_own_check
 def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) -> None:
     """Upgrade Docker, one node at a time.
 
@@ -203,7 +204,7 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
 
     try:
         with open_target(ctx) as target:
-            swarm.upgrade(target, show, check=check, keep_backup=not no_backup, force=force)
+            swarm.upgrade(target, show, keep_backup=not no_backup, force=force)
     finally:
         if check and rows:
             table(header, rows)

@@ -12,6 +12,7 @@ from provision.agent.docker.stack import stack_result
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.change import change_services
 from provision.cluster.connections.engines import engine_errors
+from provision.cluster.executor.caller import accepts_check
 from provision.cluster.images.source import ImageSource
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.consent import Consent
@@ -101,13 +102,14 @@ def roll_back(
     return rollback.choose(plan.snapshot, number)
 
 
+@accepts_check
 def remove_stacks(
-    cluster: Cluster, names: Sequence[str], progress: Progress, consent: Consent, *, check: bool
+    cluster: Cluster, names: Sequence[str], progress: Progress, consent: Consent
 ) -> None:
     """Remove stacks, after one question for all of them."""
     question = f"Remove {', '.join(names)}?"
     steps = [RemoveStack(name, progress, question=question) for name in names]
-    change_services(cluster, steps, check=check, consent=consent)
+    change_services(cluster, steps, consent=consent)
 
 
 def remove_stack(cluster: Cluster, name: str, progress: Progress, *, check: bool = False) -> bool:

@@ -47,9 +47,10 @@ def execute(
         DataError, UsageError: the command is refused. Nothing was changed.
         TaskFailed: Docker refuses a change, or the tasks do not run.
     """
+    is_dry_run = options.check or caller.current().check
     lock = (
         nullcontext((cluster, manager_of(cluster)[1]))
-        if options.check
+        if is_dry_run
         else stack_locked(cluster, stack, progress)
     )
 
@@ -68,7 +69,7 @@ def execute(
         )
         snapshot = look(nodes, observe.observe_swarm(nodes))
         while (plan := planner(snapshot)).questions:
-            answers = observe.answer(nodes, plan.questions, may_pull=not options.check)
+            answers = observe.answer(nodes, plan.questions, may_pull=not is_dry_run)
             snapshot = replace(snapshot, answers={**snapshot.answers, **answers})
         _guard(cluster, plan)
         for text in plan.image_warnings:
@@ -78,11 +79,12 @@ def execute(
                 show(Notice.warning(text))
         for note in plan.notes:
             show(note)
-        if not options.check:
+        if not is_dry_run:
             _run(nodes, plan)
-        for step in plan.steps if options.check and plan.actions else ():
-            for line in step.describe().splitlines():
-                show(line)
+        elif plan.actions:
+            for step in plan.steps:
+                for line in step.describe().splitlines():
+                    show(line)
     return plan
 
 

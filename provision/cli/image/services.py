@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.operation import gated, open_cluster
+from provision.cli.operation import gated, gated_with_own_check, open_cluster
 from provision.cli.output import progress, steps
 from provision.cli.shape_options import pairs
 from provision.errors import UsageError
@@ -38,7 +38,7 @@ from provision.terminal import clean
 @common_options
 @click.argument("images", nargs=-1, required=True, metavar="IMAGE...")
 @click.pass_context
-@gated
+@gated_with_own_check
 def push(
     ctx: click.Context,
     /,
@@ -100,7 +100,6 @@ def push(
         pattern=pattern,
         to_registry=to_registry,
         force=force,
-        check=check,
     )
     return exit_code
 

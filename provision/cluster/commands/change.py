@@ -9,6 +9,7 @@ from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls
+from provision.cluster.executor.caller import accepts_check
 from provision.cluster.executor.execution import (
     Execution,
     OperationType,
@@ -32,6 +33,7 @@ class Target:
     output: CommandOutput
 
 
+@accepts_check
 def change_cluster(
     target: Target,
     kind: type[OperationType],
@@ -39,7 +41,6 @@ def change_cluster(
     *,
     complete: bool = True,
     context: Callable[[OperationType], object] = lambda operation: operation,
-    check: bool = False,
     consent: Consent | None = None,
 ) -> Any:
     """Change the nodes of a cluster, and return the result of the last step.
@@ -49,7 +50,7 @@ def change_cluster(
         steps: observes and plans. It may be called repeatedly.
         complete: refuse a cluster if some of its machines do not exist.
         context: returns what ``steps`` and its result work on.
-        check, consent: the same as for ``execute``.
+        consent: the same as for ``execute``.
     """
 
     def checked_steps(execution: Execution) -> Sequence[Step[Operation]]:
@@ -63,7 +64,6 @@ def change_cluster(
         target.workspace,
         target.name,
         checked_steps,
-        check=check,
         consent=consent,
         progress=target.output.progress,
         subscribers=[target.output],
@@ -71,13 +71,10 @@ def change_cluster(
     )
 
 
+@accepts_check
 def change_services(
-    cluster: Cluster,
-    steps: Sequence[Step[Operation]],
-    *,
-    check: bool = False,
-    consent: Consent | None = None,
+    cluster: Cluster, steps: Sequence[Step[Operation]], *, consent: Consent | None = None
 ) -> Any:
     """Run steps that change only services and images, and that lock their stacks themselves."""
     with guest_operation(cluster) as operation:
-        return execute_as_guest(operation, steps, check=check, consent=consent)
+        return execute_as_guest(operation, steps, consent=consent)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext
 from functools import partial
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.change import change_services
+from provision.cluster.executor import caller
 from provision.cluster.executor.lock import nodes_locked
 from provision.cluster.images.push import LineProgress, Pushed, nodes_of
 from provision.cluster.images.registry import registry_of
@@ -17,6 +17,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 
 
+@caller.accepts_check
 def push_images(
     cluster: Cluster,
     images: Sequence[str],
@@ -26,7 +27,6 @@ def push_images(
     pattern: str,
     to_registry: bool,
     force: bool,
-    check: bool,
 ) -> None:
     """Push images or archives.
 
@@ -44,7 +44,10 @@ def push_images(
         ]
 
     pushes = steps(cluster)  # Refuse bad input before any wait.
-    with nullcontext(cluster) if check else nodes_locked(cluster, partial(progress, "")) as current:
+    if caller.current().check:
+        change_services(cluster, pushes)
+        return
+    with nodes_locked(cluster, partial(progress, "")) as current:
         if current is not cluster:
             pushes = steps(current)
-        change_services(current, pushes, check=check)
+        change_services(current, pushes)

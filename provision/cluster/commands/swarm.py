@@ -9,6 +9,7 @@ from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.change import Target, change_cluster
+from provision.cluster.executor import caller
 from provision.cluster.executor.execution import execute_as_guest
 from provision.cluster.images.steps import CopyImages
 from provision.cluster.steps.consent import Consent
@@ -64,19 +65,16 @@ def unlock_key(target: Target, *, rotate: bool) -> str:
     return key
 
 
+@caller.accepts_check
 def upgrade(
-    target: Target,
-    show: Callable[[Sequence[Upgrade]], None],
-    *,
-    check: bool,
-    keep_backup: bool,
-    force: bool,
+    target: Target, show: Callable[[Sequence[Upgrade]], None], *, keep_backup: bool, force: bool
 ) -> None:
     """Upgrade Docker on one node at a time; see ``plans.upgrade``.
 
     Parameters:
         show: gets the upgrades of all nodes, each time that they are planned.
     """
+    check = caller.current().check
 
     def steps(operation: Operation) -> list[Step[Operation]]:
         if check and (manager := locked_by_restart(operation)):
@@ -95,9 +93,9 @@ def upgrade(
             subscribers=[target.output],
             exclusive=False,
         ) as guest:
-            execute_as_guest(guest, steps(guest), check=True)
+            execute_as_guest(guest, steps(guest))
     else:
-        _change(target, steps, check=check)
+        _change(target, steps)
 
 
 def backup(target: Target, file: Path, node: str | None, vault: Vault | None) -> About:
@@ -131,12 +129,10 @@ def _update(target: Target, step: Step[Operation]) -> None:
     _change(target, steps)
 
 
-def _change(
-    target: Target, steps: Callable[[Operation], list[Step[Operation]]], *, check: bool = False
-) -> Any:
+def _change(target: Target, steps: Callable[[Operation], list[Step[Operation]]]) -> Any:
     """Run steps that need approval only on a terminal."""
 
     def approvable(operation: Operation) -> list[Step[Operation]]:
         return with_approval(steps(operation), terminal_only=True)
 
-    return change_cluster(target, SwarmOperation, approvable, check=check)
+    return change_cluster(target, SwarmOperation, approvable)

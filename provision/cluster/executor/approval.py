@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
+from provision.cluster.executor.caller import Caller, DryRunFinished
 from provision.cluster.model.changes import RESTART_NOTE, Effect, Verb
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import CheckableStep, Context, Step
@@ -28,6 +29,29 @@ def describe(
     if any(step.restarts_docker for step in steps):
         show(RESTART_NOTE)
     return result
+
+
+def dry_run(
+    steps: Sequence[Step[Any]],
+    context_of: Callable[[Step[Any]], Any],
+    caller: Caller,
+    consent: Consent | None,
+) -> Any:
+    """Show steps in place of running them, and return the result of ``describe``.
+
+    Parameters:
+        consent: that of the command's own options.
+
+    Raises:
+        UsageError: the command would refuse the steps without asking.
+        DryRunFinished: the command does not report its dry run itself.
+    """
+    result = describe(steps, context_of, caller.consent.show)
+    if caller.reports_dry_run:
+        return result
+    if consent and consent.yes:  # The command would not ask, so its refusal is certain.
+        Approval(steps, replace(consent, show=lambda line: None, show_effect=None))
+    raise DryRunFinished
 
 
 class Approval:

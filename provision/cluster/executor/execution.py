@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -15,8 +14,9 @@ from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import NoAnswer
 from provision.cluster import snapshot_files
 from provision.cluster.cluster import Cluster, no_such_cluster
-from provision.cluster.executor import caller, other_project, unfinished
-from provision.cluster.executor.approval import Approval, carry_out, describe
+from provision.cluster.executor import other_project, unfinished
+from provision.cluster.executor.approval import Approval, carry_out, dry_run
+from provision.cluster.executor.caller import accepts_check, current
 from provision.cluster.executor.cluster_lock import ClusterLock, Managers, NoManager
 from provision.cluster.model.changes import Effect
 from provision.cluster.project.project_roles import copies_for
@@ -43,12 +43,12 @@ Planner = Callable[["Execution"], Sequence[Step[Any] | Phase]]
 _running: ContextVar[tuple[Execution, ...]] = ContextVar("running", default=())
 
 
+@accepts_check
 def execute(
     workspace: Path,
     names: str | Sequence[str],
     plan: Planner,
     *,
-    check: bool = False,
     consent: Consent | None = None,
     progress: Progress = lambda machine, line: None,
     subscribers: Sequence[Subscriber] = (),
@@ -60,11 +60,11 @@ def execute(
     """Plan, check project and owner, ask, lock, and run the steps. Return the last one's result.
 
     A question blocks no deployment, so the plan is made again after it. A step may call another
-    command, which then shares the locks.
+    command, which then shares the locks. The current ``Caller`` decides whether this is a dry run.
 
     Parameters:
         names: the clusters. All are planned and approved before the first one changes.
-        check: do a dry run, which the command reports itself.
+        consent: replaces the caller's, for a command that has options or rules of its own.
         output: shows the plan's phases.
         prepare: updates the workspace's files after the approval, before a cluster's first step.
         durations: gets the seconds of each phase after a cluster's last step.
@@ -74,21 +74,20 @@ def execute(
         UsageError: the change is refused, or has got an effect that was not approved.
         DryRunFinished: the caller wanted only to see the steps.
     """
-    client = caller.current()
-    is_dry_run = check or client.check
+    caller = current()
     executions: list[Execution] = []
     with ExitStack() as cleanup, convert_no_answer():
         for name in [names] if isinstance(names, str) else names:
             store = ClusterStore(workspace, name)
-            execution = Execution(store, progress, subscribers, is_dry_run, cleanup, output)
+            execution = Execution(store, progress, subscribers, caller.check, cleanup, output)
             if not ends_restore:
                 snapshot_files.refuse_half_restored(store)
             execution.settle_and_plan(plan)
             executions.append(execution)
         steps = [step for execution in executions for step in execution.steps]
-        if is_dry_run:
-            return _dry_run(steps, partial(_context_of, executions), consent)
-        approval = Approval(steps, consent or client.consent)
+        if caller.check:
+            return dry_run(steps, partial(_context_of, executions), caller, consent)
+        approval = Approval(steps, consent or caller.consent)
         for execution in executions:
             if execution.lock.begin(execution.steps, execution.observed_at) or approval.has_asked:
                 execution.plan(plan)
@@ -105,19 +104,17 @@ def execute(
     return result
 
 
+@accepts_check
 def execute_as_guest(
-    operation: Operation,
-    steps: Sequence[Step[Operation]],
-    *,
-    check: bool = False,
-    consent: Consent | None = None,
+    operation: Operation, steps: Sequence[Step[Operation]], *, consent: Consent | None = None
 ) -> Any:
     """Like ``execute``, for steps that anybody with access may run, and that save no state."""
     guard_project(operation.cluster.store, (effect for step in steps for effect in step.effects()))
+    caller = current()
     with convert_no_answer():
-        if check or caller.current().check:
-            return _dry_run(steps, lambda step: operation, consent)
-        return carry_out(steps, operation, consent or caller.current().consent)
+        if caller.check:
+            return dry_run(steps, lambda step: operation, caller, consent)
+        return carry_out(steps, operation, consent or caller.consent)
 
 
 @contextmanager
@@ -132,22 +129,9 @@ def _context_of(executions: Sequence[Execution], step: Step[Any]) -> Any:
     return execution.context_of(step)
 
 
-def _dry_run(
-    steps: Sequence[Step[Any]], context_of: Callable[[Step[Any]], Any], consent: Consent | None
-) -> Any:
-    """Show steps. Raises DryRunFinished unless the command reports its dry run itself."""
-    result = describe(steps, context_of, caller.current().consent.show)
-    if caller.current().check:
-        if consent and consent.yes:  # The command would not ask, so its refusal is certain.
-            quiet = replace(consent, show=lambda line: None, show_effect=None)
-            Approval(steps, quiet)
-        raise caller.DryRunFinished
-    return result
-
-
 def guard_project(store: ClusterStore, effects: Iterable[Effect]) -> None:
     """Raise UsageError if something would be deleted or replaced in another project's cluster."""
-    if (selection := caller.current().selection) and any(effect.destroys for effect in effects):
+    if (selection := current().selection) and any(effect.destroys for effect in effects):
         other_project.guard(selection, store)
 
 

@@ -75,8 +75,11 @@ def imported():
 @pytest.mark.usefixtures("imported")
 @pytest.mark.parametrize("name", sorted(CHANGING))
 def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monkeypatch):
+    dry_runs = []
+
     def stop(*arguments, **options):
         assert caller.current().selection is not None, "the command lacks @gated"
+        dry_runs.append(caller.current().check)
         raise Reached
 
     if name == "cluster import":
@@ -94,6 +97,7 @@ def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monke
         with pytest.raises(Reached):
             run([*line(name), *options])
     assert files(store) == before
+    assert dry_runs == [False, True]
 
 
 def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
@@ -116,6 +120,12 @@ def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
         change(plan)
     change(plan)
     assert events == ["1. nest", True]
+
+
+def test_the_argument_check_of_earlier_releases_starts_a_dry_run_that_returns(store):
+    steps = [function_step("change", pytest.fail, reach=Reach.WORKSPACE)]
+    assert execution.execute(store.root, store.name, lambda _: steps, check=True) is None
+    assert not caller.current().check
 
 
 def test_new_questions_appear_only_on_a_terminal():

@@ -16,12 +16,14 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.executor.caller import Caller, calling
 from provision.cluster.model.changes import Change
 from provision.cluster.project import project_folders, project_roles, workspace
 from provision.cluster.survey import versions
 from provision.cluster.survey.network_check import MTU_VARIABLE
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore
+from provision.stacks.commands import remove_stack
 from provision.verify.checks import consul
 from tests.dry_runs import CHANGING, ON_REAL_NODES, Thing, command_of, unannounced
 from tests.examples import IS_FULL_SIZE
@@ -491,6 +493,11 @@ def test_missing_certificates_are_issued_only_after_the_approval(lab):
     assert not certificate.exists()
     lab.run("node label 1 disk=ssd")
     assert certificate.exists()
+
+
+def test_a_stack_command_obeys_the_dry_run_of_its_caller(lab):
+    with untouched(lab), calling(Caller(check=True)):
+        assert remove_stack(Cluster.open(lab.store.root, "lab"), "shop", lambda line: None)
 
 
 def test_a_driver_needs_no_dry_run(lab, monkeypatch):

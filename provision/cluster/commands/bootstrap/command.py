@@ -12,6 +12,7 @@ from provision.cluster.commands.bootstrap.forming import Attempt
 from provision.cluster.commands.bootstrap.observe import observe
 from provision.cluster.commands.bootstrap.plan import plan
 from provision.cluster.commands.up.without_consul import refuse_dependent_settings
+from provision.cluster.executor.caller import accepts_check
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.node_variables import declared_variables, require_readable
 from provision.cluster.nodes import port_restriction
@@ -23,13 +24,13 @@ from provision.errors import UsageError
 from provision.report.command_output import CommandOutput
 
 
+@accepts_check
 def bootstrap(
     workspace: Path,
     name: str,
     parts: Sequence[str] = ("consul", "swarm"),
     *,
     output: CommandOutput | None = None,
-    check: bool = False,
     declared: Mapping[str, bool | None] | None = None,
     project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
@@ -43,7 +44,6 @@ def bootstrap(
 
     Parameters:
         output: shows the phases.
-        check: do a dry run.
         declared: new values of the declaration's insecure_consul, autolock and drain_managers; None
             keeps the current value.
         project, variables: as for ``up``.
@@ -67,17 +67,10 @@ def bootstrap(
         with output.phase("Connections"):
             snapshot = observe(operation, declaration, parts, check=execution.check)
         attempt = Attempt(execution.cleanup, execution.check, snapshot.is_new, skip_network_check)
-        return plan(snapshot, declaration, parts, attempt, in_turn=bool(changes) or check)
+        in_turn = bool(changes) or execution.check
+        return plan(snapshot, declaration, parts, attempt, in_turn=in_turn)
 
-    execute(
-        workspace,
-        name,
-        steps,
-        check=check,
-        progress=output.progress,
-        subscribers=[output],
-        output=output,
-    )
+    execute(workspace, name, steps, progress=output.progress, subscribers=[output], output=output)
 
 
 def require_valid_settings(cluster: Cluster) -> None:
