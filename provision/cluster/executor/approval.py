@@ -87,7 +87,7 @@ class Approval:
 
     def require(self, step: Step[Any], effects: Sequence[Effect]) -> None:
         """Show the new ones among some effects. Raises UsageError unless they are allowed."""
-        known, consent = self._effects, self._consent
+        known = self._effects
         known |= {replace(effect, loses_data=False) for effect in known}
         new = [e for e in effects if e.verb != Verb.KEEP and replace(e, details="") not in known]
         has_new_loss = self._loses_data_without_option(new)
@@ -100,7 +100,7 @@ class Approval:
                 + "".join(f"\n  {effect}" for effect in new),
                 hint="run the same command again to see the new plan",
             )
-        replace(consent, yes=True, delete_volumes=True).ask(new)
+        self._consent.announce(new)
         known |= {replace(effect, details="") for effect in new}
 
     def require_now(self, step: Step[Context], context: Context) -> None:

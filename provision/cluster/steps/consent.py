@@ -30,17 +30,21 @@ class Consent:
     option: str = "--yes"
     show_effect: Callable[[Effect], object] | None = None
 
+    def announce(self, effects: Sequence[Effect]) -> None:
+        """Show effects without asking."""
+        for effect in effects:
+            if self.show_effect:
+                self.show_effect(effect)
+            else:
+                self.show(str(effect))
+
     def ask(self, effects: Sequence[Effect], question: str = "Continue?") -> None:
         """Show the effects of a command, and return if they are approved.
 
         Raises:
             UsageError: they need an option that was not given.
         """
-        for effect in effects:
-            if self.show_effect:
-                self.show_effect(effect)
-            else:
-                self.show(str(effect))
+        self.announce(effects)
         losses = [] if self.delete_volumes else [e for e in effects if e.loses_data]
         if self.yes and not losses:
             return
