@@ -31,14 +31,22 @@ class Sight:
 
     def tasks(self, service: str) -> list[Container]:
         """Return a service's running containers, or else those that have ended."""
-        own = [c for c in self.containers if c.service == service and service in self.specs]
-        return [container for container in own if container.is_running] or own
+        if service not in self.specs:
+            return []
+        own = [container for container in self.containers if container.service == service]
+        running = [container for container in own if container.is_running]
+        return running or own
+
+    def tasks_on(self, node: str, service: str) -> list[Container]:
+        """Return those of a service's ``tasks`` that are on a node."""
+        return [task for task in self.tasks(service) if task.node == node]
 
     def mounts_of(self, container: Container, files: Copy) -> Iterator[Mount]:
         """Yield the mounts through which a container sees some files of its node."""
         for mount in container.mounts:
             copy = self.copy(container.node, mount.source)
-            if not (copy.path and copy.is_local and may_hold_data(mount.source)):
+            is_on_disk = bool(copy.path) and copy.is_local
+            if not is_on_disk or not may_hold_data(mount.source):
                 continue
             is_renamed = copy.inode == files.inode and not copy.is_empty
             if is_renamed or is_within(files.path, copy.path):
@@ -56,56 +64,90 @@ class Unseen:
     path: str = ""
 
     def __str__(self) -> str:
-        is_anonymous = ANONYMOUS.fullmatch(self.source)
         place = self.path or self.source
         text = f"{place} on {self.node}, for {self.target} of service {self.service}"
-        return text + (", until Swarm deletes that anonymous volume" if is_anonymous else "")
+        if ANONYMOUS.fullmatch(self.source):
+            return f"{text}, until Swarm deletes that anonymous volume"
+        return text
 
 
 def without_leaving(containers: Iterable[Container], tasks: Iterable[Row]) -> list[Container]:
     """Return the containers without those that still run, although Swarm is stopping them."""
     ended = {container_of(task) for task in tasks if task["DesiredState"] in ("shutdown", "remove")}
-    return [c for c in containers if not (c.is_running and c.id in ended)]
+
+    def is_leaving(container: Container) -> bool:
+        return container.is_running and container.id in ended
+
+    return [container for container in containers if not is_leaving(container)]
 
 
 def sources_of(containers: Collection[Container]) -> set[str]:
     """Return the sources that ``Sight`` needs for some containers."""
-    return {m.source for c in containers for m in c.mounts if may_hold_data(m.source)}
+    sources = (mount.source for container in containers for mount in container.mounts)
+    return set(filter(may_hold_data, sources))
 
 
 def abandoned(before: Sight, after: Sight, services: Collection[str]) -> Iterator[Unseen]:
     """Yield the files that tasks of some services could write to, and that no task sees now."""
     earlier = {container.id for container in before.containers}
-    for container in (c for c in before.containers if c.service in services):
-        name, node = container.service, container.node
-        # A service that is gone may have any of the new names.
-        heirs = [name] if name in after.specs else after.specs.keys() - before.specs.keys()
-        is_stopped = any(
-            not any(task.id not in earlier or task.is_running for task in after.tasks(heir))
-            for heir in heirs
-        )
-        if node not in after.copies or is_stopped:
+
+    def is_working(service: str) -> bool:
+        """Return whether a service has a new task, or an earlier one that still runs."""
+        return any(task.id not in earlier or task.is_running for task in after.tasks(service))
+
+    for container in before.containers:
+        if container.service not in services:
             continue
-        for target, source in container.sources.items():
-            files = before.copy(node, source)
-            specs = [sight.specs[name] for sight in (before, after) if name in sight.specs]
-            if files.is_empty or any(is_disposable(spec, target) for spec in specs):
-                continue
-            if heirs and all(is_disposable(after.specs[heir], target) for heir in heirs):
-                continue
-            if ANONYMOUS.fullmatch(source) and SCRATCH.fullmatch(target):
-                continue
-            if files.is_device:  # It has no path, so only its volume's name identifies it.
-                if not _is_mounted(after, node, source):
-                    yield Unseen(name, node, source, target)
-            elif may_hold_data(source) and not _is_seen(after, name, node, files):
-                yield Unseen(name, node, source, target, files.path)
+        heirs = _heirs(before, after, container.service)
+        all_heirs_work = all(is_working(heir) for heir in heirs)
+        node_answers = container.node in after.copies
+        if node_answers and all_heirs_work:
+            yield from _abandoned_by(before, after, container)
+
+
+def _heirs(before: Sight, after: Sight, service: str) -> Collection[str]:
+    """Return the services that may continue one. If it is gone, it may have any new name."""
+    if service in after.specs:
+        return [service]
+    return after.specs.keys() - before.specs.keys()
+
+
+def _abandoned_by(before: Sight, after: Sight, container: Container) -> Iterator[Unseen]:
+    """Yield the files that one earlier container could write to, and that no task sees now."""
+    service, node = container.service, container.node
+    for target, source in container.sources.items():
+        files = before.copy(node, source)
+        if files.is_empty:
+            continue
+        if _is_declared_disposable(before, after, service, target):
+            continue
+        is_scratch = ANONYMOUS.fullmatch(source) and SCRATCH.fullmatch(target)
+        if is_scratch:
+            continue
+        if files.is_device:  # It has no path, so only its volume's name identifies it.
+            if not _is_mounted(after, node, source):
+                yield Unseen(service, node, source, target)
+        elif may_hold_data(source) and not _is_seen(after, service, node, files):
+            yield Unseen(service, node, source, target, files.path)
+
+
+def _is_declared_disposable(before: Sight, after: Sight, service: str, target: str) -> bool:
+    """Return whether a path is disposable for a service, before or after, or for all its heirs."""
+    own_specs = [sight.specs[service] for sight in (before, after) if service in sight.specs]
+    if any(is_disposable(spec, target) for spec in own_specs):
+        return True
+    heirs = _heirs(before, after, service)
+    if not heirs:
+        return False
+    return all(is_disposable(after.specs[heir], target) for heir in heirs)
 
 
 def still_empty(before: Sight) -> set[str]:
     """Return the sources without files to which containers that run may yet write."""
     sources = set()
-    for container in (c for c in before.containers if c.is_running):
+    for container in before.containers:
+        if not container.is_running:
+            continue
         for source in filter(may_hold_data, container.sources.values()):
             if before.copy(container.node, source).is_empty:
                 sources.add(source)
@@ -119,22 +161,25 @@ def saved_late(before: Sight, after: Sight, services: Collection[str]) -> Iterat
     """
     filled = {}
     for node, copies in after.copies.items():
-        filled[node] = {s: copy for s, copy in copies.items() if before.copy(node, s).is_empty}
-    running = [c for c in before.containers if c.is_running and c.node in before.copies]
-    yield from abandoned(Sight(running, filled, before.specs), after, services)
+        were_empty = [source for source in copies if before.copy(node, source).is_empty]
+        filled[node] = {source: copies[source] for source in were_empty}
+    running = [container for container in before.containers if container.is_running]
+    examined = [container for container in running if container.node in before.copies]
+    yield from abandoned(Sight(examined, filled, before.specs), after, services)
 
 
 def _is_mounted(after: Sight, node: str, volume: str) -> bool:
-    tasks = (task for name in after.specs for task in after.tasks(name) if task.node == node)
+    tasks = (task for name in after.specs for task in after.tasks_on(node, name))
     return any(mount.source == volume for task in tasks for mount in task.mounts)
 
 
 def _is_seen(after: Sight, service: str, node: str, files: Copy) -> bool:
+    is_gone = service not in after.specs
     for name in after.specs:
         # Another service that only reads the files is no successor of one that still runs.
-        may_read = name == service or service not in after.specs
-        for task in (task for task in after.tasks(name) if task.node == node):
-            if any(mount.writes or may_read for mount in after.mounts_of(task, files)):
+        reading_counts = name == service or is_gone
+        for task in after.tasks_on(node, name):
+            if any(mount.writes or reading_counts for mount in after.mounts_of(task, files)):
                 return True
     return False
 
@@ -148,21 +193,29 @@ def out_of_reach(
         holders: for each source, the silent nodes on which it was written.
     """
     in_use = sources_of(before.containers)
-    for task in (task for name in services for task in after.tasks(name)):
+    tasks = [task for name in services for task in after.tasks(name)]
+    for task in tasks:
         for target, source in task.sources.items():
             is_new = source not in in_use and before.copy(task.node, source).is_empty
-            if is_new and not is_disposable(after.specs[task.service], target):
-                for node in holders.get(source, ()):
-                    yield Unseen(task.service, node, source, target)
+            if not is_new:
+                continue
+            if is_disposable(after.specs[task.service], target):
+                continue
+            for node in holders.get(source, ()):
+                yield Unseen(task.service, node, source, target)
 
 
 def ignored(after: Sight, node: str, expected: Mapping[str, Sequence[Mount]]) -> Iterator[Unseen]:
     """Yield the files that were put on a node for services whose tasks there mount others."""
     for name, own in expected.items():
-        for task in (task for task in after.tasks(name) if task.is_running and task.node == node):
+        running = [task for task in after.tasks_on(node, name) if task.is_running]
+        for task in running:
             for mount in own:
                 files = after.copy(node, mount.source)
-                if not files.is_empty and not any(after.mounts_of(task, files)):
+                if files.is_empty:
+                    continue
+                sees_files = any(after.mounts_of(task, files))
+                if not sees_files:
                     yield Unseen(name, node, mount.source, mount.target, files.path)
 
 

@@ -39,14 +39,21 @@ def use_working(
     refusals = (LoginRefused, TaskFailed) if is_rehearsal else (LoginRefused,)
 
     def first_working(name: str, skipped: Collection[str]) -> str | None:
-        choices = _choices(cluster, name, more_users.get(name, ()))
-        users = (user for user in choices if user not in skipped)
-        return next((user for user in users if not _problem(cluster, sessions, name, user)), None)
+        for user in _choices(cluster, name, more_users.get(name, ())):
+            if user in skipped:
+                continue
+            if not _problem(cluster, sessions, name, user):
+                return user
+        return None
 
     def choose(name: str) -> str | None:
-        present, closed = cluster.endpoints[name].user, closed_users.get(name, ())
-        if present in closed and (user := first_working(name, closed)):
-            return user
+        """Return another user for a node, or None if it keeps its present one."""
+        present = cluster.endpoints[name].user
+        closed = closed_users.get(name, ())
+        if present in closed:
+            open_user = first_working(name, closed)
+            if open_user:
+                return open_user
         try:
             sessions.get(cluster.target(name), _become(cluster, name, present))
         except ProvisionError as error:
@@ -56,7 +63,8 @@ def use_working(
 
     nodes = [name for name in names if _logins(cluster, name)]
     with ThreadPool(8) as pool:
-        users = {n: user for n, user in zip(nodes, pool.map(choose, nodes), strict=True) if user}
+        chosen = list(pool.map(choose, nodes))
+    users = {name: user for name, user in zip(nodes, chosen, strict=True) if user}
     for user in dict.fromkeys(users.values()):
         changed = [name for name in users if users[name] == user]
         if not is_rehearsal:  # Its playbooks keep the logins of their inventory.
@@ -72,7 +80,9 @@ def use_working(
 def fall_back(cluster: Cluster, names: Iterable[str] | None = None) -> list[str]:
     """Do what ``use_working`` does, and save the logins unless another command has the lock."""
     with SessionPool() as sessions, cluster.all_machines() as machines:
-        changed = use_working(machines, sessions, machines.endpoints if names is None else names)
+        if names is None:
+            names = machines.endpoints
+        changed = use_working(machines, sessions, names)
         save(machines, changed)
     return changed
 
@@ -83,18 +93,17 @@ def save(cluster: Cluster, names: Collection[str]) -> None:
         return
     store = ClusterStore(cluster.store.root, cluster.name)
     with suppress(UsageError, OSError), store.lock():
-        if state := store.read():
-            stored = Cluster.from_state(store, state)
-            with stored.all_machines() as machines:
-                for name in machines.endpoints.keys() & names:
-                    new = cluster.endpoints[name]
-                    machines.endpoints[name] = replace(
-                        machines.endpoints[name],
-                        user=new.user,
-                        port=new.port,
-                        host_keys=new.host_keys,
-                    )
-            stored.save()
+        state = store.read()
+        if not state:
+            return
+        stored = Cluster.from_state(store, state)
+        with stored.all_machines() as machines:
+            for name in machines.endpoints.keys() & names:
+                new = cluster.endpoints[name]
+                machines.endpoints[name] = replace(
+                    machines.endpoints[name], user=new.user, port=new.port, host_keys=new.host_keys
+                )
+        stored.save()
 
 
 def use_requested(cluster: Cluster, sessions: Sessions, names: Collection[str]) -> None:
@@ -104,10 +113,12 @@ def use_requested(cluster: Cluster, sessions: Sessions, names: Collection[str]) 
         UsageError: the requested user cannot log in or become root. No login has changed.
     """
     user = str(cluster.variables.get("ansible_user") or "")
-    if not user or "{{" in user or cluster.declaration.is_rehearsal:
+    names_user = bool(user) and "{{" not in user
+    if not names_user or cluster.declaration.is_rehearsal:
         use_working(cluster, sessions, names)
         return
-    nodes = [n for n in names if _logins(cluster, n) and cluster.endpoints[n].user != user]
+    created = [name for name in names if _logins(cluster, name)]
+    nodes = [name for name in created if cluster.endpoints[name].user != user]
     for name in nodes:
         if problem := _problem(cluster, sessions, name, user):
             raise UsageError(
@@ -124,9 +135,12 @@ def own_users(cluster: Cluster, name: str) -> list[str]:
 
 
 def _logins(cluster: Cluster, name: str) -> tuple[str, ...]:
-    if name not in cluster.endpoints or name not in cluster.declaration.names:
+    """Return the users that a machine's driver provides. An existing server has none."""
+    is_known = name in cluster.endpoints and name in cluster.declaration.names
+    if not is_known:
         return ()
-    return _LOGINS.get(cluster.declaration.node(name).driver or cluster.driver.name, ())
+    driver = cluster.declaration.node(name).driver or cluster.driver.name
+    return _LOGINS.get(driver, ())
 
 
 def _choices(cluster: Cluster, name: str, more_users: Sequence[str]) -> list[str]:
@@ -137,10 +151,12 @@ def _choices(cluster: Cluster, name: str, more_users: Sequence[str]) -> list[str
 
     written = server_logins.of_machine(cluster.store, cluster.declaration, name)
     users = [*more_users, *(login.user for login in written), *_logins(cluster, name)]
+
+    def needs_password(user: str) -> bool:
+        return bool(_become(cluster, name, user).password)
+
     # A later command may not get the password of this one.
-    return sorted(
-        dict.fromkeys(users), key=lambda user: bool(_become(cluster, name, user).password)
-    )
+    return sorted(dict.fromkeys(users), key=needs_password)
 
 
 def _become(cluster: Cluster, name: str, user: str) -> Become:

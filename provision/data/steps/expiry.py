@@ -46,11 +46,8 @@ class Expire(Step[BackupRun]):
         rows = repository.snapshots(backup.cluster_tag)
         entries = {row["id"]: Entry.of(row) for row in rows if contents.BACKUP in row["tags"]}
 
-        # restic gives backups from the future the first places under each rule.
-        ahead = sum(entry.is_complete and entry.is_in_future for entry in entries.values())
-        keep = {period: count + ahead for period, count in self.keep.items() if count > 0}
         outside_policy = repository.expired(
-            [contents.COMPLETE, backup.cluster_tag], {**self.keep, **keep}
+            [contents.COMPLETE, backup.cluster_tag], self._policy(entries.values())
         )
         expired = retention.expired_backups(entries, outside_policy, backup.identity)
         for backup_id, reason in self._reasons_to_keep(backup, entries, expired).items():
@@ -68,6 +65,15 @@ class Expire(Step[BackupRun]):
             if backup_id in expired:
                 progress(f"deleted {entry}")
         repository.run("prune")
+
+    def _policy(self, entries: Collection[Entry]) -> dict[str, int]:
+        """Return ``keep`` with more places. restic gives the first to backups from the future."""
+        from_future = sum(entry.is_complete and entry.is_in_future for entry in entries)
+        policy = dict(self.keep)
+        for period, count in self.keep.items():
+            if count > 0:
+                policy[period] = count + from_future
+        return policy
 
     def _reasons_to_keep(
         self, backup: BackupRun, entries: Mapping[str, Entry], expired: Collection[str]

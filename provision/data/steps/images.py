@@ -13,6 +13,7 @@ from typing import IO
 
 from provision.agent.docker.images import content_of, find_image
 from provision.agent.docker.registries import full_name, registry_of
+from provision.agent.docker.service_state import Health
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.names import add_name, version_name
@@ -54,13 +55,13 @@ class LoadImages(Step[Operation]):
 
         operation.progress(f"{self.node}: loading images")
         archives.pipe(partial(self.backup.fetch, self.part), load)
-        if not (tags := _tags(self.part)):
+        tags = _tags(self.part)
+        if not tags:
             return
         engine = engine_of(operation.cluster, self.node)
         with engine_errors(self.node), engine.keep_alive():
-            rows = (
-                find_image(engine, row["Id"]) for row in engine.get("/images/json", {"all": True})
-            )
+            listed = engine.get("/images/json", {"all": True})
+            rows = (find_image(engine, row["Id"]) for row in listed)
             loaded = {content_of(row): row["Id"] for row in rows if row}
             for name, tag in tags.items():
                 if identity := loaded.get(self.part.images[name]):
@@ -72,32 +73,53 @@ class LoadImages(Step[Operation]):
 def use_saved_images(operation: Operation, backup: Backup, timeout: float) -> None:
     """Wait until services have tried to pull. Replace the images of the registries that fail."""
     tags = {name: tag for part in backup.parts("images") for name, tag in _tags(part).items()}
-    for _ in attempts(timeout, 1) if tags else ():
+    if not tags:
+        return
+    for _ in attempts(timeout, 1):
         swarm = observe_swarm(operation)
-        images = {n: image_of(spec) for n, spec in swarm.specs.items() if image_of(spec) in tags}
-        images = {name: image for name, image in images.items() if not swarm.health[name].is_done}
-        failing = {
-            registry_of(image)
-            for name, image in images.items()
-            if any(
-                FAILED_PULL.search(t["Status"].get("Err", ""))
-                for t in swarm.health[name].failed + swarm.health[name].dead
-            )
+        images = {}
+        for name, spec in swarm.specs.items():
+            is_saved = image_of(spec) in tags
+            if is_saved and not swarm.health[name].is_done:
+                images[name] = image_of(spec)
+        unable_to_pull = [name for name in images if _has_failed_pull(swarm.health[name])]
+        failing_registries = {registry_of(images[name]) for name in unable_to_pull}
+        saved = {
+            image: tag for image, tag in tags.items() if registry_of(image) in failing_registries
         }
-        if saved := {image: tag for image, tag in tags.items() if registry_of(image) in failing}:
-            with engine_errors():
-                manager = manager_of(operation.cluster)[1]
-                History(manager, "").change(partial(_with_image, saved))
-                for name in (name for name, image in images.items() if image in saved):
-                    update(manager, "services", name, partial(_with_image, saved))
-                    operation.progress(
-                        clean(
-                            f"note: service {name} cannot pull its image, and runs the saved one "
-                            f"as {saved[images[name]]}"
-                        )
-                    )
-        elif not any(swarm.health[name].missing for name in images):
+        if saved:
+            _replace_images(operation, images, saved)
+            continue
+        lacks_tasks = any(swarm.health[name].missing for name in images)
+        if not lacks_tasks:
             return
+
+
+def _has_failed_pull(health: Health) -> bool:
+    errors = (task["Status"].get("Err", "") for task in health.failed + health.dead)
+    return any(FAILED_PULL.search(error) for error in errors)
+
+
+def _replace_images(operation: Operation, images: dict[str, str], saved: dict[str, str]) -> None:
+    """Let services and the stored releases use saved images.
+
+    Parameters:
+        images: the present image of each service.
+        saved: the tag that replaces an image.
+    """
+    with engine_errors():
+        _, manager = manager_of(operation.cluster)
+        History(manager, "").change(partial(_with_image, saved))
+        for name, image in images.items():
+            if image not in saved:
+                continue
+            update(manager, "services", name, partial(_with_image, saved))
+            operation.progress(
+                clean(
+                    f"note: service {name} cannot pull its image, and runs the saved one "
+                    f"as {saved[image]}"
+                )
+            )
 
 
 def _with_image(tags: dict[str, str], spec: Spec) -> Spec:

@@ -42,7 +42,8 @@ class LookAgain(Step[Operation]):
     def run(self, operation: Operation) -> None:
         snapshot = self.before
         earlier = [container for container in snapshot.containers if container.is_running]
-        before, after = Sight(earlier, snapshot.copies, snapshot.specs), self._look(operation)
+        before = Sight(earlier, snapshot.copies, snapshot.specs)
+        after = self._look(operation)
         for node in sorted(self.switched.keys() - after.copies.keys()):
             operation.progress(clean(f"warning: cannot check the data on {node}"))
         unseen = [
@@ -60,19 +61,23 @@ class LookAgain(Step[Operation]):
         )
 
     def _is_named(self, node: str, source: str) -> bool:
-        named = (other for place, other in self.named if place == node)
-        return any(self.before.contains(node, other, source) for other in named)
+        """Return whether the plan has named a source, or one that contains it."""
+        named_here = [outer for named_node, outer in self.named if named_node == node]
+        return any(self.before.contains(node, outer, source) for outer in named_here)
 
     def _look(self, operation: Operation) -> Sight:
-        view, containers = operation.view, dict[str, list[Container]]()
+        view = operation.view
+        containers: dict[str, list[Container]] = {}
 
         def ask(node: Node) -> None:
             with suppress(ProvisionError):
                 rows = view.engine(node, "list its containers").get("/containers/json")
                 containers[node.name] = [read_container(node.name, row) for row in rows]
 
-        view.ask_each([node for node in view.nodes if node.name in self.before.copies], ask)
-        running = [c for own in containers.values() for c in own if c.service in self.services]
+        examined_before = [node for node in view.nodes if node.name in self.before.copies]
+        view.ask_each(examined_before, ask)
+        listed = [container for own in containers.values() for container in own]
+        running = [container for container in listed if container.service in self.services]
         reader = SwarmReader(view.engine(answering_manager(view), "list the tasks"))
         tasks = final_look.without_leaving(running, rows_of(reader.tasks()))
         sources = final_look.sources_of(tasks).union(*self.switched.values())

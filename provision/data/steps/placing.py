@@ -118,11 +118,14 @@ class Tie(Step[Operation]):
         for home in self.homes:
             record(Homes.read(view), home)
         hosts = {node.name: node.host_name or node.name for node in view.nodes}
-        counts = {s: {hosts.get(n, n): own[n] for n in own} for s, own in self.replicas.items()}
+        counts = {}
+        for service, by_node in self.replicas.items():
+            counts[service] = {hosts.get(node, node): count for node, count in by_node.items()}
         pins.pin(operation, answering_manager(view), counts)
         for service, steps in self.volumes.items():
-            for step in (step for step in steps if step.anonymous != step.name):
-                step.rename(view, cluster.node(step.node))
+            for step in steps:
+                if step.anonymous != step.name:
+                    step.rename(view, cluster.node(step.node))
             add_mounts(Homes.read(view).engine, service, [step.mount for step in steps])
         # Swarm would not stop a task that it places just as the home loses its label.
         for service in self.volumes:
@@ -224,14 +227,15 @@ class SetHomes(Step[Operation]):
     outdated: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     def describe(self) -> str:
-        return f"record the home of {', '.join(f'{h.service} on {h.node}' for h in self.homes)}"
+        places = ", ".join(f"{home.service} on {home.node}" for home in self.homes)
+        return f"record the home of {places}"
 
     def run(self, operation: Operation) -> None:
         view, store = operation.view, operation.cluster.store
-        homes = [
-            marked(view, h.service, h.node, {s: self.labels.get(s, {}) for s in h.data})
-            for h in self.homes
-        ]
+        homes = []
+        for home in self.homes:
+            labels = {source: self.labels.get(source, {}) for source in home.data}
+            homes.append(marked(view, home.service, home.node, labels))
         journal.MOVE.write(store, list(map(asdict, homes)))
         for node, sources in self.outdated.items():
             target = operation.cluster.node(node)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import secrets
+import stat
 import tempfile
 import zipfile
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -32,7 +33,16 @@ from provision.errors import MachineError
 from provision.terminal import clean
 
 _FILES = ("state.json", "id_ed25519", "id_ed25519.pub")
-_FOLDERS = "group_vars host_vars tls consul grants registry software examples"
+_FOLDERS = (
+    "group_vars",
+    "host_vars",
+    "tls",
+    "consul",
+    "grants",
+    "registry",
+    "software",
+    "examples",
+)
 
 
 @dataclass
@@ -73,13 +83,14 @@ class BackupRun:
     def add(self, part: Part, write: Callable[[IO[bytes]], object]) -> MachineError | None:
         """Store a part, and return the error if its node has failed."""
         try:
-            self.parts.append(replace(part, snapshot=self.store(part.name, [contents.PART], write)))
+            snapshot = self.store(part.name, [contents.PART], write)
         except EmptyInput:
             return MachineError("it printed nothing")
         except RepositoryError:
             raise
         except MachineError as error:
             return error if error.message else MachineError("it failed without a message")
+        self.parts.append(replace(part, snapshot=snapshot))
         return None
 
     def announce(self, step: Step[BackupRun]) -> None:
@@ -114,8 +125,11 @@ class SaveData(Step[BackupRun]):
         return f"save {self._subject()}"
 
     def _subject(self) -> str:
+        paths = ", ".join(self.part.paths)
         users = ", ".join(self.part.services)
-        return f"{', '.join(self.part.paths)}{users and f' of {users}'} on {self.part.node}"
+        if users:
+            return f"{paths} of {users} on {self.part.node}"
+        return f"{paths} on {self.part.node}"
 
     def run(self, backup: BackupRun) -> None:
         backup.announce(self)
@@ -177,26 +191,38 @@ class SaveImages(Step[BackupRun]):
 
     def run(self, backup: BackupRun) -> None:
         backup.announce(self)
-        if not self._save(backup, self.node, list(self.images)):
+        error = self._save(backup, self.node, list(self.images))
+        if not error:
             return
-        for name, holders in self.images.items():
-            for node in dict.fromkeys([self.node, *holders]):
-                if not (error := self._save(backup, node, [name])):
-                    break
-                line = f"image {name}: {error.message}"
+        for name in self.images:
+            error = self._save_from_any_node(backup, name)
+            if not error:
+                continue
+            line = f"image {name}: {error.message}"
+            if name in self.required:
+                backup.missing.append(line)
             else:
-                if name in self.required:
-                    backup.missing.append(line)
-                else:
-                    backup.operation.progress(clean(f"warning: not saved: {line}"))
+                backup.operation.progress(clean(f"warning: not saved: {line}"))
+
+    def _save_from_any_node(self, backup: BackupRun, name: str) -> MachineError | None:
+        """Try each node that has an image, and return the last error if all of them fail."""
+        error = None
+        for node in dict.fromkeys([self.node, *self.images[name]]):
+            error = self._save(backup, node, [name])
+            if not error:
+                break
+        return error
 
     def _save(self, backup: BackupRun, node: str, names: Sequence[str]) -> MachineError | None:
         own = {name: self.images[name][node] for name in names}
-        part = Part(
-            "images", f"images-{node}.tar", node, images={n: i.content for n, i in own.items()}
-        )
+        content_by_name = {name: image.content for name, image in own.items()}
+        part = Part("images", f"images-{node}.tar", node, images=content_by_name)
         # An archive cannot give an image its registry's digest, so a rebuild finds it by content.
-        wanted = {i.id if "@" in name else name: i.content for name, i in own.items()}
+        wanted = {}
+        for name, image in own.items():
+            has_digest = "@" in name
+            reference = image.id if has_digest else name
+            wanted[reference] = image.content
         cluster, progress = backup.operation.cluster, backup.operation.progress
         return backup.add(part, partial(export, cluster, node, wanted, progress=progress))
 
@@ -219,9 +245,10 @@ class SaveIndex(Step[BackupRun]):
     def run(self, backup: BackupRun) -> None:
         operation, cluster = backup.operation, backup.operation.cluster
         root = cluster.store.directory
-        for item in (item for item in self.items if item.result is Result.MISSING):
-            lines = backup.failed_dumps if item.kind == "dump" else backup.missing
-            lines.append(f"{item}: {item.reason}")
+        for item in self.items:
+            if item.result is Result.MISSING:
+                lines = backup.failed_dumps if item.kind == "dump" else backup.missing
+                lines.append(f"{item}: {item.reason}")
         operation.progress("saving the swarm" + (" and Consul" if cluster.has_consul else ""))
         with tempfile.TemporaryFile(dir=root) as file:
             with zipfile.ZipFile(file, "w", strict_timestamps=False) as index:
@@ -229,10 +256,12 @@ class SaveIndex(Step[BackupRun]):
                     about = swarm_backup.copy_live(operation, state)
                 if cluster.has_consul:
                     _save_consul(backup, index)
-                paths = [p for name in _FOLDERS.split() for p in sorted((root / name).rglob("*"))]
-                for path in filter(Path.is_file, [*(root / name for name in _FILES), *paths]):
+                for path in _state_files(root):
                     index.write(path, f"{contents.STATE}{path.relative_to(root)}")
                 outcomes = [_outcome(item, backup) for item in self.items]
+                owners = {
+                    node: _owners(operation, node, paths) for node, paths in self.folders.items()
+                }
                 manifest = {
                     "format": contents.FORMAT,
                     "directory": str(root),
@@ -241,36 +270,56 @@ class SaveIndex(Step[BackupRun]):
                     "items": list(map(asdict, outcomes)),
                     "missing": backup.failures,
                     "can_rebuild": not backup.missing,
-                    "folders": {n: _owners(operation, n, own) for n, own in self.folders.items()},
+                    "folders": owners,
                     **self.manifest,
                 }
                 index.writestr(contents.MANIFEST, json.dumps(manifest, indent=2))
             file.seek(0)
-            tags = sorted({f"service={name}" for part in backup.parts for name in part.services})
-            tags += [] if backup.failures else [contents.COMPLETE]
             not_saved = contents.left_out(outcomes)
-            tags.append(f"{contents.NOT_SAVED}={len(not_saved)}")
-            tags += tags_to_follow(backup.earlier)
-            backup.identity = backup.store(contents.INDEX, [contents.BACKUP, *tags], file)[:8]
+            tags = _index_tags(backup, len(not_saved))
+            backup.identity = backup.store(contents.INDEX, tags, file)[:8]
         last_backup.record(
             operation, str(backup.repository), is_complete=not backup.failures, not_saved=not_saved
         )
 
 
+def _state_files(root: Path) -> list[Path]:
+    """Return the files with the state and the secrets in a cluster's directory."""
+    paths = [root / name for name in _FILES]
+    for folder in _FOLDERS:
+        paths += sorted((root / folder).rglob("*"))
+    return [path for path in paths if path.is_file()]
+
+
+def _index_tags(backup: BackupRun, not_saved: int) -> list[str]:
+    services = {name for part in backup.parts for name in part.services}
+    tags = [contents.BACKUP]
+    tags += [f"service={name}" for name in sorted(services)]
+    if not backup.failures:
+        tags.append(contents.COMPLETE)
+    tags.append(f"{contents.NOT_SAVED}={not_saved}")
+    tags += tags_to_follow(backup.earlier)
+    return tags
+
+
 def _outcome(item: Item, backup: BackupRun) -> Item:
     """Return a row of the plan as it has turned out."""
-    if item.result is not Result.SAVED or any(
-        part.name == f"{item.name}.dump"
-        if item.kind == "dump"
-        else item.name in part.images or (part.node == item.node and item.name in part.paths)
-        for part in backup.parts
-    ):
+    was_to_be_saved = item.result is Result.SAVED
+    if not was_to_be_saved:
         return item
-    return replace(
-        item,
-        result=Result.MISSING if backup.failures else Result.UNPROTECTED,
-        reason="its copy failed",
-    )
+    if any(_holds(part, item) for part in backup.parts):
+        return item
+    result = Result.MISSING if backup.failures else Result.UNPROTECTED
+    return replace(item, result=result, reason="its copy failed")
+
+
+def _holds(part: Part, item: Item) -> bool:
+    """Return whether a stored part has the dump, the image or the files of a row of the plan."""
+    if item.kind == "dump":
+        return part.name == f"{item.name}.dump"
+    if item.name in part.images:
+        return True
+    return part.node == item.node and item.name in part.paths
 
 
 def _owners(operation: SwarmOperation, node: str, paths: Sequence[str]) -> dict[str, Any]:
@@ -279,10 +328,10 @@ def _owners(operation: SwarmOperation, node: str, paths: Sequence[str]) -> dict[
     for path in paths:
         command = ["stat", "-c", "%u %g %a", f"{path}/."]
         with suppress(NoAnswer, ValueError):  # It is a file, or has vanished.
-            user, group, mode = operation.view.run(
-                operation.cluster.node(node), *command
-            ).stdout.split()
-            owners[path] = None if int(mode, 8) & 2 else [int(user), int(group)]
+            answer = operation.view.run(operation.cluster.node(node), *command)
+            user, group, mode = answer.stdout.split()
+            everybody_writes = int(mode, 8) & stat.S_IWOTH
+            owners[path] = None if everybody_writes else [int(user), int(group)]
     return owners
 
 
@@ -290,7 +339,8 @@ def _save_consul(backup: BackupRun, index: zipfile.ZipFile) -> None:
     cluster = backup.operation.cluster
     file = cluster.store.directory / "backups" / "consul-for-restic.snap"
     view = backup.operation.view
-    server = next((node for node in view.servers if not view.check_connection(node)), None)
+    answering = (node for node in view.servers if not view.check_connection(node))
+    server = next(answering, None)
     try:
         consul_backup.save(cluster, file, server)
         index.write(file, contents.CONSUL)

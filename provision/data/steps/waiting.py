@@ -39,23 +39,28 @@ class AwaitServices(Step[Operation]):
         return f"wait for {', '.join(self.services)}"
 
     def run(self, operation: Operation) -> None:
-        reader = SwarmReader(Homes.read(operation.view).engine)
-        for _ in attempts(self.timeout):
-            ids = {task.container_id for task in reader.tasks() if task.is_running}
-            if not (stale := [name for i, name in self.replaced.items() if i in ids]):
-                break
-        else:
-            raise MachineError(
-                clean(f"the data is in place, but {', '.join(stale)} still has the previous files"),
-                hint="run `provision docker service ps SERVICE` to see why its restart is not "
-                "finished",
-            )
+        self._await_replacement(operation)
         for service in self.services:
             wait_until_running(operation, service, self.timeout, self.pinned.get(service, 0))
-        if self.pinned:
-            pins.release(operation, 0, only=self.pinned)
-            if swapped := list(swapped_replicas(observe(operation), self.pinned)):
-                raise MachineError(clean("; ".join(swapped)), hint=SWAP_HINT)
+        if not self.pinned:
+            return
+        pins.release(operation, 0, only=self.pinned)
+        swapped = list(swapped_replicas(observe(operation), self.pinned))
+        if swapped:
+            raise MachineError(clean("; ".join(swapped)), hint=SWAP_HINT)
+
+    def _await_replacement(self, operation: Operation) -> None:
+        """Wait until the containers with the previous files have ended, or raise MachineError."""
+        reader = SwarmReader(Homes.read(operation.view).engine)
+        for _ in attempts(self.timeout):
+            running = {task.container_id for task in reader.tasks() if task.is_running}
+            stale = [name for identity, name in self.replaced.items() if identity in running]
+            if not stale:
+                return
+        raise MachineError(
+            clean(f"the data is in place, but {', '.join(stale)} still has the previous files"),
+            hint="run `provision docker service ps SERVICE` to see why its restart is not finished",
+        )
 
 
 SWAP_HINT = "run `provision cluster restore --volume NAME --from OLD --node NEW` for such a volume"
@@ -63,40 +68,49 @@ SWAP_HINT = "run `provision cluster restore --volume NAME --from OLD --node NEW`
 
 def swapped_replicas(snapshot: Snapshot, services: Collection[str]) -> Iterator[str]:
     """Name the replicas that Swarm may have started away from the volume of their slot."""
-    for container in (c for c in snapshot.containers if c.is_running and c.service in services):
+    running = [container for container in snapshot.containers if container.is_running]
+    for container in running:
+        if container.service not in services:
+            continue
         declared = mounts(snapshot.specs[container.service])
         for mount in container.mounts:
-            others = [n for n in snapshot.copies if not snapshot.copy(n, mount.source).is_empty]
-            if ".Task.Slot" in declared.get(mount.target, {}).get("Source", ""):
-                yield from (
-                    f"service {container.service} runs with {mount.source} on {container.node}, "
-                    f"but {node} has files in it"
-                    for node in others
-                    if node != container.node
-                )
+            declared_source = declared.get(mount.target, {}).get("Source", "")
+            is_per_slot = ".Task.Slot" in declared_source
+            if not is_per_slot:
+                continue
+            for node in snapshot.copies:
+                has_files = not snapshot.copy(node, mount.source).is_empty
+                if has_files and node != container.node:
+                    yield (
+                        f"service {container.service} runs with {mount.source} on "
+                        f"{container.node}, but {node} has files in it"
+                    )
 
 
 def wait_until_running(operation: Operation, service: str, seconds: float, count: int = 0) -> None:
     """Wait for all tasks of a service, or for ``count``. Only warn, since its data is in place."""
-    homes, reason = Homes.read(operation.view), ""
-    if not (spec := homes.specs.get(service)):
+    homes = Homes.read(operation.view)
+    spec = homes.specs.get(service)
+    if not spec:
         return
+    reason = ""
     if has_home(spec) and replicas(spec):
         home = homes.records[service]
         if finding := homes.obstacle(home, {}):
             operation.progress(f"warning: {finding}")
             return
         if home.node not in allowed(homes, spec):
-            reason, seconds = f"its constraints exclude {home.node}; change them, and deploy it", 0
+            reason = f"its constraints exclude {home.node}; change them, and deploy it"
+            seconds = 0
     reader = SwarmReader(homes.engine)
     for _ in attempts(seconds):
-        tasks = rows_of(
-            sorted(reader.tasks({"service": [service]}), key=lambda task: task.created_at)
-        )
+        listed = reader.tasks({"service": [service]})
+        tasks = rows_of(sorted(listed, key=lambda task: task.created_at))
         # The state of an earlier update, such as a paused one, says nothing about these tasks.
         health = assess(reader.service(service).row, tasks)
         is_updating = any(task in health.running for task in health.outdated)
-        if not is_updating and (not health.missing or 0 < count <= len(health.running)):
+        has_enough_tasks = not health.missing or 0 < count <= len(health.running)
+        if has_enough_tasks and not is_updating:
             break
     if health.missing:
         operation.progress(
