@@ -50,6 +50,16 @@ class Login:
     proxy: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class _Place:
+    """What the hosts of one server have in common."""
+
+    address: str
+    port: int
+    proxy: str
+    absence: str
+
+
 def configured_login(target: Target) -> Login:
     """Return the login that results from a target and the user's SSH configuration."""
     try:
@@ -78,11 +88,12 @@ def of_cluster(store: ClusterStore, declaration: Declaration) -> Rehearsal:
     servers = read(store, path, declaration.playbook_folder, declaration.limit)
     machines = {machine.name for machine in declaration.machines}
     absence = "it is new in the inventory, and `provision up` has yet to create its machine"
-    servers = [
-        server if server.absence or server.name in machines else replace(server, absence=absence)
-        for server in servers
-    ]
-    return Rehearsal(store.directory, tuple(servers))
+
+    def with_absence(server: Server) -> Server:
+        is_new = not server.absence and server.name not in machines
+        return replace(server, absence=absence) if is_new else server
+
+    return Rehearsal(store.directory, tuple(map(with_absence, servers)))
 
 
 def read(store: ClusterStore, path: str, playbook_folder: str, limit: str) -> list[Server]:
@@ -123,13 +134,13 @@ def describe(
     targets: dict[str, Target] = {}
     absences: dict[str, str] = {}
     claims: list[Claim] = []
-    for name, host in ((str(name), host) for name, host in inventory.hosts.items()):
+    for key, host in inventory.hosts.items():
+        name = str(key)
         scope = source.scope_of(inventory, host, extra, inventory.vault)
         variables = _connection_variables(host, scope)
         kind = _kind_of_connection(variables, defaults)
         target = _target(name, variables, defaults or RunOptions())
-        is_own_sshd = target.address in resolver.LOCAL_NAMES and target.port in (None, 22)
-        if name in resolver.LOCAL_NAMES and (kind == "local" or is_own_sshd):
+        if _is_controller(name, kind, target):
             continue
         targets[name] = target
         absences[name] = _why_not_imitable(kind, variables)
@@ -159,6 +170,14 @@ def describe(
     return _with_own_names_and_addresses(servers, claims)
 
 
+def _is_controller(name: str, kind: str, target: Target) -> bool:
+    """Return whether a host is localhost, reached without SSH or through this machine's sshd."""
+    if name not in resolver.LOCAL_NAMES:
+        return False
+    is_own_sshd = target.address in resolver.LOCAL_NAMES and target.port in (None, 22)
+    return kind == "local" or is_own_sshd
+
+
 def _connection_variables(host: Host, scope: Mapping[str, Any]) -> dict[str, Any]:
     """Return the variables that say how to connect, unless they need a play or its facts."""
     from provision.templating.undefined import Undecryptable
@@ -178,7 +197,8 @@ def _connection_variables(host: Host, scope: Mapping[str, Any]) -> dict[str, Any
 
 
 def _kind_of_connection(variables: Mapping[str, Any], defaults: RunOptions | None) -> str:
-    name = variables.get("ansible_connection") or (defaults and defaults.connection) or "ssh"
+    configured = defaults.connection if defaults else None
+    name = variables.get("ansible_connection") or configured or "ssh"
     kind = str(name).rpartition(".")[2]
     return "ssh" if kind in SSH_ALIASES else kind
 
@@ -188,8 +208,9 @@ def _target(name: str, variables: Mapping[str, Any], defaults: RunOptions) -> Ta
     as_ssh = {**variables, "ansible_connection": "ssh", "ansible_become": False}
     target = resolver.resolve(name, as_ssh, keywords, defaults).target
     # Public repositories have placeholders such as <YOUR_IP>, which name no common server.
-    is_placeholder = not (re.fullmatch(r"\w[\w.:%-]*|::1", target.address))
-    is_placeholder |= bool(re.fullmatch(r"(?i)0\.0\.0\.0|[x.]+", target.address))
+    is_address = re.fullmatch(r"\w[\w.:%-]*|::1", target.address)
+    is_dummy = re.fullmatch(r"(?i)0\.0\.0\.0|[x.]+", target.address)
+    is_placeholder = not is_address or is_dummy
     return replace(target, address=name) if is_placeholder else target
 
 
@@ -206,9 +227,10 @@ def _why_not_imitable(kind: str, variables: Mapping[str, Any]) -> str:
 
 def _hosts_by_server(logins: Mapping[str, Login], absences: Mapping[str, str]) -> list[list[str]]:
     """Group the hosts that ssh would find at the same place."""
-    hosts: dict[tuple[object, ...], list[str]] = {}
+    hosts: dict[_Place, list[str]] = {}
     for name, login in logins.items():
-        hosts.setdefault((login.address, login.port, login.proxy, absences[name]), []).append(name)
+        place = _Place(login.address, login.port, login.proxy, absences[name])
+        hosts.setdefault(place, []).append(name)
     return list(hosts.values())
 
 
@@ -216,12 +238,15 @@ def _machine_name(inventory: Inventory, hosts: Sequence[str]) -> str:
     """Return the first of a server's names. A node keeps the name that its role's group lists."""
     groups = inventory.groups_map()
     nodes = {name for group in names.ROLE_GROUPS for name in groups.get(group, ())}
-    name = next((host for host in hosts if host in nodes), hosts[0])
-    if name in nodes or (
-        _HOST_NAME.fullmatch(name) and name not in _RESERVED and not name.isdigit()
-    ):
+    for host in hosts:
+        if host in nodes:
+            return host
+    name = hosts[0]
+    is_usable = _HOST_NAME.fullmatch(name) and name not in _RESERVED and not name.isdigit()
+    if is_usable:
         return name
-    return f"host-{re.sub(r'[^A-Za-z0-9]+', '-', name).strip('-')}"[:100]
+    label = re.sub(r"[^A-Za-z0-9]+", "-", name).strip("-")
+    return f"host-{label}"[:100]
 
 
 def _names(hosts: Collection[str], addresses: Collection[str]) -> tuple[str, ...]:
@@ -229,14 +254,14 @@ def _names(hosts: Collection[str], addresses: Collection[str]) -> tuple[str, ...
         is_number = bool(re.fullmatch(r"[\d.]+", text))
         return bool(_HOST_NAME.fullmatch(text)) and not is_number and text != "localhost"
 
-    return tuple(dict.fromkeys(filter(is_host_name, map(str.lower, (*hosts, *addresses)))))
+    candidates = [text.lower() for text in (*hosts, *addresses)]
+    return tuple(dict.fromkeys(filter(is_host_name, candidates)))
 
 
 def _with_own_names_and_addresses(servers: Sequence[Server], claims: list[Claim]) -> list[Server]:
     """Give each server the names and addresses that no other one has."""
-    addresses = server_addresses.owners(
-        claims, {host: server.name for server in servers for host in server.hosts}
-    )
+    server_of_host = {host: server.name for server in servers for host in server.hosts}
+    addresses = server_addresses.owners(claims, server_of_host)
     uses = Counter(name for server in servers for name in server.names)
 
     def own_names(server: Server) -> tuple[str, ...]:

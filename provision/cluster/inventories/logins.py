@@ -65,8 +65,10 @@ def become_in_rehearsal(
     from provision.cluster.inventories import server_logins
 
     written = server_logins.of_machine(store, declaration, machine)
-    own = [login for login in written if login.user == user] or written
-    return own[0].become if own else Become()
+    for login in written:
+        if login.user == user:
+            return login.become
+    return written[0].become if written else Become()
 
 
 def become_variables(become: Become) -> dict[str, str]:
@@ -82,10 +84,12 @@ def become_variables(become: Become) -> dict[str, str]:
 
 def moved_ports(declaration: Declaration, endpoints: Mapping[str, Endpoint]) -> dict[str, int]:
     """Return ``ClusterSpec.ssh_ports``."""
+    if not declaration.is_rehearsal:
+        return {}
     return {
         name: endpoint.port
         for name, endpoint in endpoints.items()
-        if declaration.is_rehearsal and not endpoint.is_forwarded and endpoint.port != SSH_PORT
+        if not endpoint.is_forwarded and endpoint.port != SSH_PORT
     }
 
 
@@ -100,7 +104,8 @@ def _password(
     """Return the password from ``-e``, else from the inventory, else from the options."""
     extra = {**passwords.current().variables, **variables}
     is_in_inventory = node.inventory and any(name in names for name in node.inventory_variables)
-    if not is_in_inventory and not any(name in names for name in extra):
+    is_in_extra = any(name in names for name in extra)
+    if not is_in_inventory and not is_in_extra:
         return default(node.inventory)
     try:
         return _from_variables(store, node, extra, names) or default(node.inventory)
@@ -126,7 +131,8 @@ def _from_variables(
     with source.without_excerpts():
         vault = passwords.current().for_vault(node.inventory)
         scope = source.scope_of(inventory, host, extra, vault)
-        for name in sorted(names, key=lambda name: (name not in extra, name)):
+        extra_first = sorted(names, key=lambda name: (name not in extra, name))
+        for name in extra_first:
             if name in scope and scope[name] not in (None, ""):
                 return str(scope[name])
     return None
@@ -139,10 +145,11 @@ def run_options(declaration: Declaration, endpoints: Mapping[str, Endpoint]) -> 
         return {}
     path = first_inventory(declaration)
     users = {endpoints[node.name].user for node in servers if node.name in endpoints}
+    needs_become = any(user != "root" for user in users)
     return {
         "vault": given.for_vault(path),
         "password": given.for_login(path),
-        "become_password": given.for_become(path) if users - {"root"} else None,
+        "become_password": given.for_become(path) if needs_become else None,
     }
 
 

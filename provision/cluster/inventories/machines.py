@@ -68,17 +68,15 @@ def with_machines(
     """
     path = os.path.abspath(request.machines)  # noqa: PTH100 - keeps links, as Ansible does
     inventory = source.of_cluster(store, path)
-    known = {m.name: m for m in present.machines if m.name in existing} if present else {}
+    declared = present.machines if present else ()
+    known = {machine.name: machine for machine in declared if machine.name in existing}
     _refuse_servers(store, known.values())
     request, defaults = _with_defaults(request, present, has_machines=bool(known))
     request = _with_kind(store, request, present, has_machines=bool(known))
+    plain: set[str] = set()
     if request.is_rehearsal:
         inventory = description.beside_playbook(store, path, request.playbook_folder or "")
         hosts = _imitated_hosts(store, path, inventory, request)
-    else:
-        hosts = {str(host.name): host for host in _selected_hosts(inventory, request.limit)}
-    plain: set[str] = set()
-    if request.is_rehearsal:
         plain = hosts.keys() - _in_role_groups(inventory)
         memory = _plain_memory(request, present if known else None, len(hosts))
         request = replace(request, plain_memory=memory)
@@ -86,6 +84,8 @@ def with_machines(
         former_nodes = {name for name in plain if name in known and not known[name].is_plain}
         hosts = {name: host for name, host in hosts.items() if name not in former_nodes}
         _require_manager(inventory, hosts.keys() - plain, known, request.limit)
+    else:
+        hosts = {str(host.name): host for host in _selected_hosts(inventory, request.limit)}
     refuse_too_many_nodes(len(hosts) + len(request.named) + (request.nodes or 0))
     host_names = _host_names(list(hosts), known)
     nodes = []
@@ -97,8 +97,10 @@ def with_machines(
         host_name = "" if host_names[name] == name else host_names[name]
         node = DeclaredNode(name, 0, host_name=host_name, inventory=path, is_inventory_machine=True)
         if name in plain:
-            node, size = replace(node, role=PLAIN), {"memory": request.plain_memory} | size
-        nodes.append(replace(node, **asdict(defaults) | size))
+            node = replace(node, role=PLAIN)
+            size.setdefault("memory", request.plain_memory)
+        fields = asdict(defaults) | size
+        nodes.append(replace(node, **fields))
     return replace(
         request,
         machines=path,
@@ -120,7 +122,8 @@ def _with_kind(
     store: ClusterStore, request: ClusterRequest, present: Declaration | None, *, has_machines: bool
 ) -> ClusterRequest:
     """Return a request that says whether it is for a rehearsal. Existing machines decide that."""
-    if present and has_machines and request.is_rehearsal not in (None, present.is_rehearsal):
+    is_kind_fixed = has_machines and request.is_rehearsal is not None
+    if present and is_kind_fixed and request.is_rehearsal != present.is_rehearsal:
         option = "--rehearse" if present.is_rehearsal else "--create"
         raise UsageError(
             f"cluster '{store.name}' was created {'with' if present.is_rehearsal else 'without'} "
@@ -131,7 +134,8 @@ def _with_kind(
         request = replace(request, is_rehearsal=present.is_rehearsal)
     if not request.is_rehearsal:
         return request
-    folder = request.playbook_folder or (present.playbook_folder if present else "")
+    remembered_folder = present.playbook_folder if present else ""
+    folder = request.playbook_folder or remembered_folder
     # The numbers in provision.yaml describe production. Here, only the groups select nodes.
     return replace(request, playbook_folder=folder, nodes=None, managers=None)
 
@@ -156,8 +160,10 @@ def _require_manager(
 ) -> None:
     """Raise UsageError if a limit selects workers for a rehearsal that would have no manager."""
     managers = inventory.groups_map().get(names.MANAGERS, ())
-    has_manager = not nodes.isdisjoint(managers) or any(m.is_manager for m in known.values())
-    if limit and nodes and managers and not has_manager:
+    selects_manager = not nodes.isdisjoint(managers)
+    has_manager = any(machine.is_manager for machine in known.values())
+    selects_only_workers = nodes and not selects_manager
+    if limit and managers and selects_only_workers and not has_manager:
         raise UsageError(
             f"--limit {limit} selects workers, but no manager for their swarm",
             at=Location(inventory.sources[0]),
@@ -176,9 +182,9 @@ def _imitated_hosts(
         if not server.absence
     }
     if not hosts:
-        reason = (
-            f"; {servers[0].hosts[0]} gets none, because {servers[0].absence}" if servers else ""
-        )
+        reason = ""
+        if servers:
+            reason = f"; {servers[0].hosts[0]} gets none, because {servers[0].absence}"
         hint = "name an inventory and a limit that select servers which are reached by SSH"
         if request.limit and not inventory.limit(request.limit, strict=False):
             known = [str(name) for name in (*inventory.groups, *inventory.hosts)]
@@ -203,7 +209,8 @@ def _with_defaults(
         )
     overrides = dict(present.machine_overrides) if present else {}
     overrides |= request.machine_overrides or {}
-    request = replace(request, machine_overrides={k: text for k, text in overrides.items() if text})
+    overrides = {variable: text for variable, text in overrides.items() if text}
+    request = replace(request, machine_overrides=overrides)
     if request.limit is None and present:
         request = replace(request, limit=present.limit)
     defaults = node_defaults(request, present, present if has_machines else None)
@@ -214,14 +221,16 @@ def _with_defaults(
 
 
 def _selected_hosts(inventory: Inventory, limit: str | None) -> list[Host]:
-    at, hosts = Location(inventory.sources[0]), roles.members(inventory)
+    at = Location(inventory.sources[0])
+    hosts = roles.members(inventory)
     if not hosts:
         raise UsageError("the inventory has no hosts", at=at)
     if limit:
         selected = inventory.limit(limit, strict=False)
         hosts = [host for host in hosts if host.name in selected]
         managers = inventory.groups_map().get(names.MANAGERS, ())
-        if not hosts or (managers and selected.isdisjoint(managers)):
+        omits_all_managers = managers and selected.isdisjoint(managers)
+        if not hosts or omits_all_managers:
             raise UsageError(
                 f"--limit {limit} selects no {'manager' if managers else 'node'}",
                 at=at,
@@ -255,7 +264,8 @@ def _host_names(nodes: Sequence[str], known: Mapping[str, DeclaredNode]) -> dict
     def is_free(text: str, name: str) -> bool:
         is_own_name = text.lower() == name.lower()
         names_other_node = node_names[text.lower()] > (1 if is_own_name else 0)
-        return not (names_other_node or text.lower() in taken or text.isdigit())
+        is_taken = names_other_node or text.lower() in taken
+        return not is_taken and not text.isdigit()
 
     for name in nodes:
         if name in chosen:
@@ -274,12 +284,14 @@ def _host_names(nodes: Sequence[str], known: Mapping[str, DeclaredNode]) -> dict
 
 def _size(inventory: Inventory, host: Host, overrides: Mapping[str, str]) -> dict[str, Any]:
     """Return the fields of ``NodeDefaults`` that a host's variables set."""
-    extra = {k: value for k, value in passwords.current().variables.items() if k not in VARIABLES}
+    given = passwords.current().variables
+    extra = {name: value for name, value in given.items() if name not in VARIABLES}
     size = {}
     with source.without_excerpts():
         scope = source.scope_of(inventory, host, {**extra, **overrides}, inventory.vault)
         for variable, (field, read) in VARIABLES.items():
-            if variable not in scope or scope[variable] in (None, ""):
+            is_set = variable in scope and scope[variable] not in (None, "")
+            if not is_set:
                 continue
             try:
                 size[field] = read(str(scope[variable]))
@@ -310,20 +322,21 @@ def _refuse_new_machine(node: DeclaredNode, size: Mapping[str, Any]) -> None:
     if node.is_server:  # The cluster is imported, and only its owner knows the machines.
         return
     running = node.image or DEFAULT_RELEASE
-    is_same = size.get("image", running) == running and size.get("disk", node.disk) == node.disk
-    if node.is_plain and not is_same:
+    changes_release = size.get("image", running) != running
+    changes_disk = size.get("disk", node.disk) != node.disk
+    if node.is_plain and (changes_release or changes_disk):
         raise UsageError(
             f"another machine_release or machine_disk needs a new machine for {node.name}",
             hint=f"undo the change, or run `provision machine rm {node.name}` and then `provision "
             f"up {shlex.quote(node.inventory)} --rehearse` for a new, empty machine",
         )
-    if size.get("image", running) != running:
+    if changes_release:
         raise UsageError(
             f"{node.name} runs {running}, and machine_release {size['image']} needs a new machine",
             hint=f"run `provision node replace {node.name} --release {size['image']}`, which keeps "
             "its data, or undo the change",
         )
-    if size.get("disk", node.disk) != node.disk:
+    if changes_disk:
         raise UsageError(
             f"the disk of {node.name} cannot be changed to {size['disk']} GiB",
             hint=f"undo the change of machine_disk, or run `provision node remove {node.name}` and "

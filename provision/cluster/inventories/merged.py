@@ -88,15 +88,17 @@ def add_to(
         if origin is not None and host.name in origin.hosts and not real_hosts:
             written = whole.layers_in(origin, inventory, host, origin.hosts[host.name].vars)
             own = _without_overridden(own, written)
-            layers = [] if origin is first else layers
+            if origin is first:
+                layers = []
             layers += [(label, _without(variables, left_out)) for label, variables in written]
         if host.name in base:
             kept = {name: given[name] for name in names.KEPT_BY_SWARM if name in given}
             layers.append((_GENERATED_LAYER, {"provision_inventory_settings": kept}))
+        has_both_labels = labels.get(host.name) and given.get(names.LABELS)
         for label, variables in own:
             if Path(label).name in _DEFAULTS:
                 layers.append((label, _without(variables, given)))
-            elif variables is host.vars and labels.get(host.name) and given.get(names.LABELS):
+            elif variables is host.vars and has_both_labels:
                 layers.append((label, _with_both_labels(variables)))
             else:
                 layers.append((label, variables))
@@ -115,7 +117,9 @@ def _without_overridden(own: Layers, written: Layers) -> Layers:
     winners = {name: label for label, variables in written for name in variables}
     layers: Layers = []
     for label, variables in own:
-        overridden = {name for name in variables if label in files and winners.get(name) != label}
+        overridden = set()
+        if label in files:
+            overridden = {name for name in variables if winners.get(name) != label}
         layers.append((label, _without(variables, overridden) if overridden else variables))
     return layers
 
@@ -130,9 +134,9 @@ def _without_links(
     folder = store.directory.resolve()
 
     def is_users(label: str) -> bool:
-        return not label.endswith("(inventory)") and not Path(label).resolve().is_relative_to(
-            folder
-        )
+        if label.endswith("(inventory)"):
+            return False
+        return not Path(label).resolve().is_relative_to(folder)
 
     beside_playbook = {label: variables for label, variables in own if is_users(label)}
     users_variables = _combined([*theirs, *beside_playbook.items()])
@@ -161,10 +165,12 @@ def _combined(layers: Layers, *, merges: bool = False) -> dict[str, Any]:
 
 def add_planned_nodes(inventory: Inventory, store: ClusterStore, declaration: Declaration) -> None:
     """Add the declared nodes that are not saved yet to the cluster's inventory."""
-    if planned := [node for node in declaration.nodes if node.name not in inventory.hosts]:
-        for node in planned:
-            inventory.add_host(node.name, _role_groups(node))
-        _add_groups(inventory, declaration, read_all(store, declaration))
+    planned = [node for node in declaration.nodes if node.name not in inventory.hosts]
+    if not planned:
+        return
+    for node in planned:
+        inventory.add_host(node.name, _role_groups(node))
+    _add_groups(inventory, declaration, read_all(store, declaration))
 
 
 def _role_groups(node: DeclaredNode) -> tuple[str, str]:
@@ -188,16 +194,18 @@ def _add_groups(
 
 def read_all(store: ClusterStore, declaration: Declaration) -> dict[str, Inventory]:
     """Return the user's inventories by path. A lost one is left out if it had no settings."""
-    nodes = [node for node in declaration.nodes if _has_settings(node)]
-    if nodes and not any(node.inventory for node in declaration.nodes):
+    paths = dict.fromkeys(node.inventory for node in declaration.nodes if node.inventory)
+    with_settings = [node for node in declaration.nodes if _has_settings(node)]
+    if with_settings and not paths:
         raise source.LostInventory(
             f"cluster '{store.name}' has settings from an inventory that this workspace does not "
             "know",
             hint="run `provision up INVENTORY` with a copy of that inventory",
         )
     sources: dict[str, Inventory] = {}
-    for path in dict.fromkeys(node.inventory for node in declaration.nodes if node.inventory):
-        if Path(path).exists() or any(node.inventory == path for node in nodes):
+    for path in paths:
+        had_settings = any(node.inventory == path for node in with_settings)
+        if Path(path).exists() or had_settings:
             sources[path] = source.of_cluster(store, path)
     return sources
 
@@ -210,7 +218,8 @@ def layers_of(node: DeclaredNode, sources: Mapping[str, Inventory]) -> Layers:
     """
     if not sources:
         return []
-    first, own = next(iter(sources.values())), sources.get(node.inventory)
+    first = next(iter(sources.values()))
+    own = sources.get(node.inventory)
 
     def layers_in(inventory: Inventory) -> Layers:
         groups = [inventory.groups[name] for name in _role_groups(node) if name in inventory.groups]
@@ -220,7 +229,8 @@ def layers_of(node: DeclaredNode, sources: Mapping[str, Inventory]) -> Layers:
 
     layers: Layers = []
     if own is not first:
-        layers += [(label, _without(v, names.PASSWORDS)) for label, v in layers_in(first)]
+        for label, variables in layers_in(first):
+            layers.append((label, _without(variables, names.PASSWORDS)))
     if own is not None:
         layers += layers_in(own)
     return [(label, _without(variables, _LEFT_OUT)) for label, variables in layers]
@@ -244,17 +254,21 @@ def encrypted_names(store: ClusterStore, declaration: Declaration) -> set[str]:
     def is_encrypted_layer(label: str) -> bool:
         if not label.endswith("(inventory)"):
             return is_encrypted_file(label)
-        files = (file for path in sources for file in (path, *map(str, Path(path).rglob("*"))))
-        return any(is_encrypted_file(file) for file in files if "_vars/" not in file)
+        for path in sources:
+            for file in (path, *map(str, Path(path).rglob("*"))):
+                has_own_layer = "_vars/" in file
+                if not has_own_layer and is_encrypted_file(file):
+                    return True
+        return False
 
     layers = dict(layer for node in declaration.nodes for layer in layers_of(node, sources))
-    return {
-        name
-        for label, variables in layers.items()
-        if (is_secret := is_encrypted_layer(label)) or HEADER in str(variables)
-        for name, value in variables.items()
-        if is_secret or HEADER in str(value)
-    }
+    encrypted: set[str] = set()
+    for label, variables in layers.items():
+        if is_encrypted_layer(label):
+            encrypted.update(variables)
+        elif HEADER in str(variables):
+            encrypted.update(name for name, value in variables.items() if HEADER in str(value))
+    return encrypted
 
 
 def _has_settings(node: DeclaredNode) -> bool:

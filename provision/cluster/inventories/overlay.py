@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from provision.cluster.inventories import names, rehearsal, whole
 from provision.inventory import Host, Inventory
 from provision.inventory.inventory import Layers
@@ -22,11 +25,11 @@ def add_settings(inventory: Inventory, of_cluster: Inventory) -> None:
         node = of_cluster.hosts[host.name]
         for folder in inventory.playbook_folders:  # Their variables keep their precedence.
             of_cluster.load_adjacent(folder)
-        settings = {
-            name: value
-            for name, value in of_cluster.variables(node).items()
-            if not str(name).startswith(_CONNECTION_PREFIXES) and _is_of_cluster(str(name), layers)
-        }
+        settings = {}
+        for name, value in of_cluster.variables(node).items():
+            is_for_connection = str(name).startswith(_CONNECTION_PREFIXES)
+            if not is_for_connection and _is_of_cluster(str(name), layers):
+                settings[name] = value
         return [*layers, ("the cluster", settings)]
 
     inventory.change_layers(with_settings)
@@ -36,23 +39,30 @@ def add_settings(inventory: Inventory, of_cluster: Inventory) -> None:
 def add_rehearsals_settings(inventory: Inventory, of_cluster: Inventory) -> None:
     """Like ``add_settings``, and take away the members and settings that `up` has left out."""
     written, own = inventory.groups_map(), of_cluster.groups_map()
-    groups = [name for name in names.ROLE_GROUPS if written.get(name) not in (None, own.get(name))]
+    written_roles = [name for name in names.ROLE_GROUPS if name in written]
+    groups = [name for name in written_roles if written[name] != own.get(name)]
     if groups:
         whole.empty_groups(inventory, groups)
 
     def without_dropped(host: Host, layers: Layers) -> Layers:
         if host.name not in of_cluster.hosts:
             return layers
-        return [
-            (label, {k: v for k, v in variables.items() if not rehearsal.may_be_dropped(str(k))})
-            for label, variables in layers
-        ]
+        return [(label, _never_dropped(variables)) for label, variables in layers]
 
     inventory.change_layers(without_dropped)
     add_settings(inventory, of_cluster)  # It adds those of them that the cluster has kept.
 
 
+def _never_dropped(variables: Mapping[str, Any]) -> dict[str, Any]:
+    return {
+        name: value for name, value in variables.items() if not rehearsal.may_be_dropped(str(name))
+    }
+
+
 def _is_of_cluster(name: str, layers: Layers) -> bool:
     """Return whether the cluster decides a variable. The user's own may come from other sources."""
     is_for_roles = names.is_setting(name) or name in names.GENERATED or name in names.DECLARED
-    return is_for_roles or not any(name in variables for _, variables in layers)
+    if is_for_roles:
+        return True
+    is_written_by_user = any(name in variables for _, variables in layers)
+    return not is_written_by_user

@@ -25,6 +25,9 @@ _ADDRESSES = (
 )
 _LOCAL = frozenset({*resolver.LOCAL_NAMES, "", "0.0.0.0", "::"})  # nosec B104
 
+_NOTHING = "(?!)"
+"""A pattern that never matches."""
+
 _ALWAYS_DROPPED = frozenset(
     {
         *resolver.NAMES,
@@ -73,8 +76,10 @@ class RealHosts:
         addresses = set(map(str, inventory.hosts))
         for host in inventory.hosts.values():
             scope = source.scope_of(inventory, host, {}, inventory.vault)
-            addresses.update(map(str, _rendered(scope, _ADDRESSES, needs_vault=True).values()))
-        self._pattern = re.compile("|".join(map(_mention_of, addresses - _LOCAL)) or "(?!)")
+            values = _rendered(scope, _ADDRESSES, needs_vault=True).values()
+            addresses.update(map(str, values))
+        mentions = [_mention_of(address) for address in addresses - _LOCAL]
+        self._pattern = re.compile("|".join(mentions) or _NOTHING)
 
     def rendered(self, host: Host, variables: Mapping[str, Any]) -> dict[str, Any]:
         """Return a host's variables, with the settings as its machine would see them."""
@@ -89,7 +94,8 @@ class RealHosts:
         dropped = set(variables.keys() & _ALWAYS_DROPPED)
         for name in filter(_may_link, variables):
             text = " ".join(_texts(variables[name]))
-            if self._pattern.search(_CONSUL_LINKS.sub("", text).lower()):
+            remaining_text = _CONSUL_LINKS.sub("", text)
+            if self._pattern.search(remaining_text.lower()):
                 dropped.add(name)
         return dropped
 
@@ -112,7 +118,8 @@ def without(variables: Mapping[str, Any], dropped: Collection[str]) -> dict[str,
     config = kept.get(links.CONSUL_CONFIG)
     if not isinstance(config, str):
         return kept
-    if not (is_trusted(config) or isinstance(config, VaultText)):
+    needs_rendering = is_trusted(config) or isinstance(config, VaultText)
+    if not needs_rendering:
         return kept | {links.CONSUL_CONFIG: _CONSUL_LINKS.sub("", config)}
     # The text is known only when a playbook renders it.
     template = "{{ provision_consul_config | regex_replace(provision_consul_links, '') }}"
@@ -126,7 +133,9 @@ def without(variables: Mapping[str, Any], dropped: Collection[str]) -> dict[str,
 def may_be_dropped(name: str) -> bool:
     """Return whether the shipped roles may get no value for a setting that the user has written."""
     is_connection = name in resolver.NAMES
-    return not is_connection and (name in _ALWAYS_DROPPED or _may_link(name))
+    if is_connection:
+        return False
+    return name in _ALWAYS_DROPPED or _may_link(name)
 
 
 def _may_link(name: str) -> bool:

@@ -23,7 +23,9 @@ def members(inventory: Inventory) -> list[Host]:
     """Return the hosts in the groups of roles, or all hosts if these groups are empty."""
     groups = inventory.groups_map()
     listed = {name for group in ROLE_GROUPS for name in groups.get(group, ())}
-    return [host for host in inventory.hosts.values() if host.name in listed or not listed]
+    if not listed:
+        return list(inventory.hosts.values())
+    return [host for host in inventory.hosts.values() if host.name in listed]
 
 
 def consul_servers(inventory: Inventory) -> list[Host]:
@@ -51,10 +53,13 @@ def role_of(inventory: Inventory, name: str, *, has_consul: bool) -> str | None:
     consul = [group for group in (CONSUL_SERVERS, CONSUL_CLIENTS) if group in groups]
     if not swarm and not consul:
         return None
-    expected = [CONSUL_SERVERS if swarm == [MANAGERS] else CONSUL_CLIENTS]
-    if len(swarm) != 1 or (uses_consul and consul != expected):
+    is_manager = swarm == [MANAGERS]
+    expected = [CONSUL_SERVERS] if is_manager else [CONSUL_CLIENTS]
+    has_one_swarm_role = len(swarm) == 1
+    has_wrong_consul_role = uses_consul and consul != expected
+    if not has_one_swarm_role or has_wrong_consul_role:
         raise _impossible(inventory, name, [*swarm, *consul])
-    return "manager" if swarm == [MANAGERS] else "worker"
+    return "manager" if is_manager else "worker"
 
 
 def _impossible(inventory: Inventory, name: str, groups: Collection[str]) -> UsageError:

@@ -46,7 +46,8 @@ def from_vault(
 
     def overrides(name: str) -> dict[str, Any]:
         other = inventory.hosts.get(name) or Host(name)
-        return {**locked(*(layer for _, layer in inventory.layers(other))), **facts(name)}
+        layers = [variables for _, variables in inventory.layers(other)]
+        return {**locked(*layers), **facts(name)}
 
     scope = source.scope_of(inventory, host, {**extra, **locked(extra)}, None, overrides)
 

@@ -65,13 +65,21 @@ class Claim:
     evidence: Evidence
 
 
+@dataclass(frozen=True, slots=True)
+class _NamedHost:
+    """The host that the path of a variable names, or "", and the rest of that path."""
+
+    host: str
+    rest: KeyPath
+
+
 def as_address(value: object) -> str | None:
     """Return the address in ``10.0.0.5`` or ``10.0.0.5/24``, or None if it names no one machine."""
-    try:
-        interface = ip_interface(value.strip()) if isinstance(value, str) else None
-    except ValueError:
+    if not isinstance(value, str):
         return None
-    if interface is None:
+    try:
+        interface = ip_interface(value.strip())
+    except ValueError:
         return None
     address, network = interface.ip, interface.network
     is_network = network.num_addresses > 2 and address == network.network_address
@@ -96,15 +104,16 @@ def claims(inventory: Inventory, host: Host, scope: Mapping[str, Any]) -> Iterat
         return
     own_variables = _host_variables(inventory, host)
     for name, written in variables.items():
-        for path, value in _leaves((str(name),), _rendered(str(name), written, scope)):
+        rendered = _rendered(str(name), written, scope)
+        is_of_host = name in own_variables
+        for path, value in _leaves((str(name),), rendered):
             address = as_address(_without_port(value))
             if address is None:
                 continue
             variable = ".".join(path)
-            other, rest = _named_host(inventory, path)
-            is_of_host = name in own_variables
-            if other and _is_own_address(rest):
-                yield Claim(other, address, variable, Evidence.OF_HOST)
+            named = _named_host(inventory, path)
+            if named.host and _is_own_address(named.rest):
+                yield Claim(named.host, address, variable, Evidence.OF_HOST)
             elif evidence := _evidence(path, str(host.name), is_of_host=is_of_host):
                 yield Claim(str(host.name), address, variable, evidence)
 
@@ -123,28 +132,37 @@ def owners(all_claims: list[Claim], servers: Mapping[str, str]) -> dict[str, dic
     for address, rivals in by_address.items():
         best = max(claim.evidence for claim in rivals)
         winners = [claim for claim in rivals if claim.evidence == best]
-        if len({servers[claim.host] for claim in winners}) == 1:
-            addresses[servers[winners[0].host]][address] = winners[0].variable
+        is_disputed = len({servers[claim.host] for claim in winners}) > 1
+        if not is_disputed:
+            owner = servers[winners[0].host]
+            addresses[owner][address] = winners[0].variable
     return addresses
 
 
 def _without_port(value: object) -> object:
-    match = re.fullmatch(r"([\d.]+):\d+|\[(.+)\]:\d+", value) if isinstance(value, str) else None
-    return (match[1] or match[2]) if match else value
+    if not isinstance(value, str):
+        return value
+    match = re.fullmatch(r"([\d.]+):\d+|\[(.+)\]:\d+", value)
+    if not match:
+        return value
+    return match[1] or match[2]
 
 
-def _named_host(inventory: Inventory, path: KeyPath) -> tuple[str, KeyPath]:
-    """Return the host in a path such as ``ips.web1`` or ``web1_ip``, and the rest of the path."""
+def _named_host(inventory: Inventory, path: KeyPath) -> _NamedHost:
+    """Find the host in a path such as ``ips.web1`` or ``web1_ip``."""
     for key in path[1:]:
         if key in inventory.hosts:
-            return key, tuple(other for other in path if other != key)
+            return _NamedHost(key, tuple(other for other in path if other != key))
     prefix, _, rest = path[0].partition("_")
-    is_plain = len(path) == 1 and all(map(_says_own, _words((rest,))))
-    return (prefix, (rest,)) if is_plain and prefix in inventory.hosts else ("", path)
+    rest_says_own = len(path) == 1 and all(map(_says_own, _words((rest,))))
+    if rest_says_own and prefix in inventory.hosts:
+        return _NamedHost(prefix, (rest,))
+    return _NamedHost("", path)
 
 
 def _declared(host: Host, value: object) -> Iterator[Claim]:
-    for text in value if isinstance(value, list) else str(value or "").replace(",", " ").split():
+    texts = value if isinstance(value, list) else str(value or "").replace(",", " ").split()
+    for text in texts:
         address = as_address(text)
         if address is None:
             raise UsageError(
@@ -185,11 +203,20 @@ def _leaves(path: KeyPath, value: Any) -> Iterator[tuple[KeyPath, Any]]:
             yield from _leaves((*path, str(key)), part)
     elif isinstance(value, list):
         for part in value:
-            names = [part.get(key) for key in _NAMING_KEYS] if isinstance(part, Mapping) else []
-            name = [text for text in names if isinstance(text, str) and not as_address(text)][:1]
-            yield from _leaves((*path, *name), part)
+            yield from _leaves((*path, *_name_of_entry(part)), part)
     else:
         yield path, value
+
+
+def _name_of_entry(entry: object) -> KeyPath:
+    """Return the name of a list's entry, such as ``{name: web1}``, as a key. Most have none."""
+    if not isinstance(entry, Mapping):
+        return ()
+    for key in _NAMING_KEYS:
+        text = entry.get(key)
+        if isinstance(text, str) and not as_address(text):
+            return (text,)
+    return ()
 
 
 def _words(path: KeyPath) -> set[str]:
@@ -205,10 +232,14 @@ def _is_own_address(path: KeyPath, host: str = "") -> bool:
     """Return whether a variable can hold the address of its host, as ``db_ip`` can for db1."""
     words = _words(path)
     is_side_of_host = any(map(_SIDE.fullmatch, words)) and any(map(_HOST.fullmatch, words))
-    if not is_side_of_host and not any(map(_ADDRESS.fullmatch, words)):
+    names_address = any(map(_ADDRESS.fullmatch, words))
+    if not is_side_of_host and not names_address:
         return False
-    others = words - set(re.findall(r"[a-z]+", host.lower().partition(".")[0]))
-    return any(map(_LISTENING.fullmatch, words)) or not any(map(_FOREIGN.fullmatch, others))
+    if any(map(_LISTENING.fullmatch, words)):
+        return True
+    short_name = host.lower().partition(".")[0]
+    other_words = words - set(re.findall(r"[a-z]+", short_name))
+    return not any(map(_FOREIGN.fullmatch, other_words))
 
 
 def _evidence(path: KeyPath, host: str, *, is_of_host: bool) -> Evidence | None:

@@ -116,12 +116,13 @@ class LoginReader:
         rendered = {}
         for name in names:
             try:
-                if name in values:
-                    value = values[name]
-                    is_keyword = values is not scope
-                    rendered[name] = (
-                        render_keyword(value, scope, self.templar) if is_keyword else value
-                    )
+                if name not in values:
+                    continue
+                value = values[name]
+                is_keyword = values is not scope
+                if is_keyword:
+                    value = render_keyword(value, scope, self.templar)
+                rendered[name] = value
             except TemplateError:
                 if name in _DECISIVE:
                     raise

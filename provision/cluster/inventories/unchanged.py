@@ -52,11 +52,10 @@ def add_clusters_variables(inventory: Inventory, of_cluster: Inventory) -> None:
         variables: dict[str, object] = {"cluster_is_created": True}
         if node := of_cluster.hosts.get(host.name):
             written = {name for _, layer in layers for name in layer}
-            variables |= {
-                name: value
-                for name, value in of_cluster.variables(node).items()
-                if name not in written and not str(name).startswith(_CONNECTION_PREFIXES)
-            }
+            for name, value in of_cluster.variables(node).items():
+                is_for_connection = str(name).startswith(_CONNECTION_PREFIXES)
+                if name not in written and not is_for_connection:
+                    variables[name] = value
         return [(_LAYER, variables), *layers]
 
     inventory.change_layers(with_cluster)

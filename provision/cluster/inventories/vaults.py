@@ -46,4 +46,5 @@ def for_rehearsal(inventory: str, read: Callable[[], Vault | None] | None = None
     if isinstance(given.vault, substitutes.Substitutes | substitutes.WithoutSubstitutes):
         return given.vault
     real = given.for_vault(inventory)
-    return substitutes.find(inventory) or substitutes.WithoutSubstitutes(read or (lambda: real))
+    read_real = read or (lambda: real)
+    return substitutes.find(inventory) or substitutes.WithoutSubstitutes(read_real)

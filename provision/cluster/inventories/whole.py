@@ -55,7 +55,8 @@ def empty_groups(inventory: Inventory, groups: Collection[str]) -> None:
     """Take all hosts and children out of some groups, which keep their variables."""
 
     def arrange(written: InventoryData) -> InventoryData:
-        data, source = written.new(), Inventory(written)
+        data = written.new()
+        source = Inventory(written)
         _copy_hosts(data, source, written)
         _copy_groups(data, source, skipped=groups)
         for name, group in written.groups.items():
