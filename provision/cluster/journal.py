@@ -17,7 +17,7 @@ from provision.machines.store import ClusterStore, rename_hint
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A kind of work. docs/reference/formats.md describes the contents.
+    """A kind of work, and the file in the cluster's directory that records its progress.
 
     Parameters:
         arguments: those of the command that finishes it.
@@ -58,9 +58,13 @@ class Entry:
 
 
 REBUILD = Entry("rebuilding", "the rebuild from a backup", "cluster restore")
+"""The backup that is being restored, and the completed steps."""
 REBUILT = Entry("rebuilt.json", "the start of rebuilt services", "cluster restore")
+"""The backup, the swarm and the nodes' names, while a rebuild lacks only healthy services."""
 RECOVERY = Entry("recovering.json", "the recovery of the swarm", "recover swarm")
+"""The manager that is kept, the backup of its state, and optionally the tasks that ran on it."""
 REMOUNT = Entry("remounting.json", "a move or restore of data", "bootstrap swarm")
+"""The replicas and constraints of stopped services without a home, and containers to restart."""
 RECLAIM = Entry("reclaiming", "reclaiming the cluster", "cluster reclaim", is_text=True)
 RESTORE = Entry("restoring", "the restore of the swarm", "swarm restore FILE", is_text=True)
 FIRST_BOOTSTRAP = Entry("first-bootstrap", "the first bootstrap", "bootstrap", is_text=True)
@@ -69,7 +73,9 @@ CONSUL_CA = Entry(
     "consul/next-ca.pem", "the rotation of Consul's CA", "consul rotate certs --authority", True
 )
 LABELS = Entry("returning-labels.json", "the return of nodes to the swarm", "bootstrap swarm")
+"""The labels of nodes that have yet to join again."""
 MOVE = Entry("moving.json", "a move or restore of data", "bootstrap swarm")
+"""The new homes, once the data is complete."""
 PINS = Entry("pinned", "the return of services to their data", "start", is_text=True)
 
 REPORTED = (RECLAIM, RESTORE, FIRST_BOOTSTRAP, CONSUL_JOIN, CONSUL_CA, LABELS, MOVE, PINS)

@@ -1,6 +1,6 @@
 """Keep the versions of a stack that have worked, as configs in the swarm.
 
-docs/reference/compose.md describes a record.
+docs/reference/formats.md describes a record.
 """
 
 from __future__ import annotations
