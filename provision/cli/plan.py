@@ -17,7 +17,7 @@ from provision.cluster.model.changes import Kind, Verb
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
-    from provision.cluster.commands.up.changes import Plan
+    from provision.cluster.commands.up.changes import UpPlan
     from provision.cluster.model.declaration import Declaration
     from provision.cluster.model.request import ClusterRequest
 
@@ -135,7 +135,7 @@ def _show_waits(machine: str, line: str) -> None:
         click.echo(clean(f"note: {machine}: {line.removeprefix('note: ')}"), err=True)
 
 
-def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]:
+def _next_steps(plan: UpPlan, options: Mapping[str, Any]) -> list[tuple[str, str]]:
     from provision.cluster.commands.up.differences import removal_of
     from provision.verify.checks.formation import forming_step
 
@@ -170,7 +170,7 @@ def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]
     return commands
 
 
-def show_whole(name: str, plan: Plan) -> None:
+def show_whole(name: str, plan: UpPlan) -> None:
     """Show a plan with its effects, addresses and warnings."""
     from provision.cluster.model.changes import RESTART_NOTE
 
@@ -184,7 +184,7 @@ def show_whole(name: str, plan: Plan) -> None:
         paragraph(clean(str(line)))
 
 
-def show(name: str, plan: Plan) -> None:
+def show(name: str, plan: UpPlan) -> None:
     """Show the changes of a plan by phase."""
     heading(f"cluster {name}: {counted(plan.new, plan.old)}")
     if not plan.changes:
@@ -227,7 +227,7 @@ def counted(new: Declaration, old: Declaration | None = None) -> str:
     )
 
 
-def _document(name: str, plan: Plan) -> dict[str, Any]:
+def _document(name: str, plan: UpPlan) -> dict[str, Any]:
     return {
         "cluster": name,
         "nodes": {"before": plan.old and len(plan.old.nodes), "after": len(plan.new.nodes)},

@@ -8,7 +8,7 @@ from typing import Any
 
 from provision import deprecation
 from provision.cluster.commands.up import command, old_arguments
-from provision.cluster.commands.up.changes import Plan
+from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.result import Up
 from provision.cluster.model.request import ClusterRequest
@@ -34,7 +34,7 @@ def up(
     baked: bool = True,
     project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
-    approve: Callable[[Plan], None] | None = None,
+    approve: Callable[[UpPlan], None] | None = None,
     wait: float = DRAIN_TIMEOUT,
     consent: Consent | None = None,
 ) -> Up:

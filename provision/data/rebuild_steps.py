@@ -14,7 +14,7 @@ from provision import whole_file
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap.command import bootstrap
 from provision.cluster.commands.consul import restore_in_rebuild
-from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.executor.execution import Execution, OperationType
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.request import ClusterRequest
@@ -100,18 +100,18 @@ class Rebuilding:
         LastBackup(self.backup.entry.time, place, self.backup.not_saved()).write(self.store)
         repository_disks.remember(self.store, place)
 
-    def effects(self, snapshot: Snapshot) -> Iterator[Effect]:
-        yield from snapshot.plan.effects
-        if snapshot.present:
+    def effects(self, proposal: UpProposal) -> Iterator[Effect]:
+        yield from proposal.plan.effects
+        if proposal.present:
             yield Effect(
                 Verb.REPLACE, Kind.CLUSTER, self.store.name, details="by the one in the backup"
             )
         if "data" not in self.completed:
-            yield from self.workloads.effects(snapshot.survey.nodes)
+            yield from self.workloads.effects(proposal.survey.nodes)
         if not (self.obstacle or "swarm" in self.completed):
-            for manager in snapshot.cluster.declaration.managers:
-                yield from of_engine(snapshot.survey, manager.name, "if it gets the swarm's state")
-        if any(node.owner.get("consul") for node in snapshot.survey.nodes.values()):
+            for manager in proposal.cluster.declaration.managers:
+                yield from of_engine(proposal.survey, manager.name, "if it gets the swarm's state")
+        if any(node.owner.get("consul") for node in proposal.survey.nodes.values()):
             yield Effect(
                 Verb.KEEP,
                 Kind.PART,

@@ -14,9 +14,12 @@ from typing import Any
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer
 from provision.cluster import journal
-from provision.cluster.commands.up.observe import observe, require_creatable
+from provision.cluster.commands.up.decide import decide
+from provision.cluster.commands.up.declare import declare
+from provision.cluster.commands.up.observe import observe_cluster
+from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.request import UpRequest
-from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.commands.up.requirements import require_creatable
 from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode
@@ -90,15 +93,15 @@ def rebuild(
         if is_new and not (servers or driver):
             arguments = {"driver": saved.state.driver, "driver_options": saved.state.driver_options}
         up_request = UpRequest(request, variables=variables, **arguments)
-        snapshot = observe(store, up_request, execution.sessions)
-        raise_failures(snapshot.failures, "cannot be adopted")
-        new = snapshot.cluster.declaration
+        proposal = decide(observe_cluster(declare(store, up_request), execution.sessions))
+        raise_failures(proposal.failures, "cannot be adopted")
+        new = proposal.cluster.declaration
         rebuilding = Rebuilding(
             execution, saved, successors(old, new), output, variables, completed
         )
         if "data" not in completed:
-            _refuse_swarms(snapshot, saved.backup)
-        require_creatable(snapshot)
+            _refuse_swarms(proposal, saved.backup)
+        require_creatable(proposal)
         details, files = rebuilding.details(), saved.files
         if saved.backup.entry.cluster != name:
             files, omitted = copied_settings.for_copy(saved)
@@ -110,7 +113,7 @@ def rebuild(
                     "the same servers; `provision drill restore` tries a backup in isolation"
                 )
             )
-        effects, files = list(rebuilding.effects(snapshot)), files if is_new else {}
+        effects, files = list(rebuilding.effects(proposal)), files if is_new else {}
         execution.context = rebuilding
         steps = [
             SetUp(", ".join(new.names), request, files, arguments, notes=details, expected=effects),
@@ -141,10 +144,10 @@ def _has_swarm(execution: Execution, identity: str) -> bool:
     return False
 
 
-def _refuse_swarms(snapshot: Snapshot, backup: Backup) -> None:
-    survey, present = snapshot.survey, snapshot.present
+def _refuse_swarms(proposal: UpProposal, backup: Backup) -> None:
+    survey, present = proposal.survey, proposal.present
     busy = [f"{name} is in a swarm" for name, node in survey.nodes.items() if node.is_in_swarm]
-    if not journal.REBUILD.exists(snapshot.cluster.store):
+    if not journal.REBUILD.exists(proposal.cluster.store):
         busy += [f"{name} does not answer" for name in survey.silent]
         disks = surviving_disks(present, present.driver.machines(present.spec)) if present else ()
         busy += [f"`provision up` brings the disk of {name} back" for name in disks]

@@ -16,10 +16,10 @@ from provision.cluster.cluster import Cluster, requested_declaration
 from provision.cluster.commands.drills import choice
 from provision.cluster.commands.drills.leaders import FindLeader
 from provision.cluster.commands.monitoring import prometheus_of
-from provision.cluster.commands.up.changes import Plan, compare
-from provision.cluster.commands.up.observe import observe, with_requirements
+from provision.cluster.commands.up.changes import UpPlan, compare
+from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.request import UpRequest
-from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.commands.up.requirements import with_requirements
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.model.shape import Shape, request_of
@@ -32,6 +32,7 @@ from provision.errors import MachineError
 from provision.machines.driver import Progress
 from provision.machines.store import ClusterState, ClusterStore
 from provision.old_names.planners import plan_installation
+from provision.old_names.up import observe
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
 from provision.transport.pool import SessionPool
 
@@ -83,7 +84,7 @@ def with_release(shape: Shape, cluster: str, node: str, text: str) -> Shape:
     return Shape.of(shape.declaration(cluster).with_release(node, text))
 
 
-def plan_of(store: ClusterStore, state: ClusterState | None, after: Shape) -> Plan:
+def plan_of(store: ClusterStore, state: ClusterState | None, after: Shape) -> UpPlan:
     """Return the changes of machines and roles that lead from a cluster's state to a shape."""
     declaration = after.declaration(store.name)
     if state is None:
@@ -93,7 +94,7 @@ def plan_of(store: ClusterStore, state: ClusterState | None, after: Shape) -> Pl
     return compare(cluster.declaration if state.machines or states else None, declaration, states)
 
 
-def approve(plan: Plan, *, yes: bool) -> None:
+def approve(plan: UpPlan, *, yes: bool) -> None:
     """Show a plan, and ask for confirmation unless ``yes`` is set."""
     show(settings(click.get_current_context()).cluster, plan)
     confirm("Continue?", yes=yes)
@@ -156,9 +157,9 @@ def propose(
     *,
     progress: Progress = lambda machine, line: None,
     **options: Any,
-) -> Snapshot:
+) -> UpProposal:
     return observe(store, UpRequest(request, **options), sessions, progress)
 
 
-def executable(proposal: Snapshot, sessions: SessionPool, **options: Any) -> Snapshot:
+def executable(proposal: UpProposal, sessions: SessionPool, **options: Any) -> UpProposal:
     return with_requirements(proposal, UpRequest({}, **options), sessions)

@@ -17,7 +17,7 @@ from provision.cli.output import heading
 from provision.cli.plan import up_arguments
 from provision.cli.testing import scenario_options
 from provision.cluster.cluster import stored_declaration
-from provision.cluster.commands.up.observe import declared
+from provision.cluster.commands.up.declare import declared
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.project.project_file import FILE
 from provision.errors import UsageError

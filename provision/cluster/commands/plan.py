@@ -7,26 +7,20 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from provision.cluster.commands.up.changes import Plan
+from provision.cluster.commands.up.changes import UpPlan
+from provision.cluster.commands.up.decide import decide
+from provision.cluster.commands.up.declare import declare
 from provision.cluster.commands.up.dry_run import with_dry_run
-from provision.cluster.commands.up.observe import (
-    machines_of,
-    observe,
-    with_driver_warnings,
-    with_requirements,
-)
+from provision.cluster.commands.up.observe import machines_of, observe_cluster
+from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.request import UpRequest
-from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.commands.up.requirements import with_driver_warnings, with_requirements
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.steps.operation import convert_no_answer
-from provision.cluster.survey import (
-    effects,
-)
-from provision.cluster.survey.look import (
-    with_disks,
-)
+from provision.cluster.survey import effects
+from provision.cluster.survey.look import with_disks
 from provision.errors import ProvisionError
 from provision.machines.driver import DoesNotFit, Progress
 from provision.machines.store import ClusterStore
@@ -44,7 +38,7 @@ def plan(
     install: bool = True,
     variables: Mapping[str, Any] | None = None,
     progress: Progress = lambda machine, line: None,
-) -> Plan:
+) -> UpPlan:
     """Return the changes that `up` would make with the same arguments.
 
     If all machines stay as they are, the plan also contains the changes of `bootstrap`.
@@ -56,20 +50,21 @@ def plan(
         options, driver, driver_options or {}, install, project=project, variables=variables
     )
     with SessionPool() as sessions, convert_no_answer():
-        snapshot = observe(ClusterStore(workspace, name), request, sessions, progress)
+        declared = declare(ClusterStore(workspace, name), request)
+        proposal = decide(observe_cluster(declared, sessions, progress))
         try:
-            snapshot = with_driver_warnings(with_requirements(snapshot, request, sessions))
+            proposal = with_driver_warnings(with_requirements(proposal, request, sessions))
         except ProvisionError as obstacle:
-            snapshot = replace(snapshot, plan=_despite(snapshot, obstacle))
-        result = with_dry_run(snapshot, sessions) if install else snapshot.plan
-        return replace(result, failures=snapshot.failures)
+            proposal = replace(proposal, plan=_despite(proposal, obstacle))
+        result = with_dry_run(proposal, sessions) if install else proposal.plan
+        return replace(result, failures=proposal.failures)
 
 
-def _despite(snapshot: Snapshot, obstacle: ProvisionError) -> Plan:
+def _despite(proposal: UpProposal, obstacle: ProvisionError) -> UpPlan:
     """Return a plan that cannot run yet, with the losses that the nodes and their disks show."""
-    result, present, losses = snapshot.plan, snapshot.present, []
+    result, present, losses = proposal.plan, proposal.present, []
     if present and (leaving := result.nodes("remove")):
-        survey = with_disks(snapshot.survey, present, machines_of(present, present), leaving)
+        survey = with_disks(proposal.survey, present, machines_of(present, present), leaving)
         effects.refuse_stranded(survey, leaving)
         losses = effects.of_removal(survey, leaving)
         losses += saved_volumes.of_removal(present.store, leaving)

@@ -18,8 +18,8 @@ from provision.agent.docker.images import content_of
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap.command import bootstrap, require_valid_settings
 from provision.cluster.commands.up.command import up
-from provision.cluster.commands.up.observe import refuse_lost_keys
 from provision.cluster.commands.up.request import UpRequest
+from provision.cluster.commands.up.requirements import refuse_lost_keys
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name

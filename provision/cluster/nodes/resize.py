@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import docker_tls
 from provision.cluster.model.changes import Change
+from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.operation import PRECHECK_TIMEOUT, Operation
@@ -26,7 +27,7 @@ from provision.cluster.swarm.restart_steps import Maintain
 from provision.errors import UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.docker.limits import require_memory
-from provision.machines.driver import Machine, MachineState, Progress, ResizingDriver
+from provision.machines.driver import Machine, MachineSpec, MachineState, Progress, ResizingDriver
 from provision.notices import Notice
 from provision.transport.session import Sessions
 from provision.verify.checks.base import Check
@@ -48,20 +49,18 @@ def needs_restart(cluster: Cluster) -> bool:
     return bool(getattr(resizing_driver(cluster), "resize_needs_restart", False))
 
 
-def changes(cluster: Cluster, machines: Sequence[Machine], request: ClusterRequest) -> list[Change]:
+def differences(
+    cluster: Cluster, machines: Sequence[Machine], request: ClusterRequest
+) -> list[Change]:
     """Return a change for each machine that does not have the requested size.
 
     The machines are compared, and not the stored declaration, so that an interrupted command can
     be run again. Without a size or an inventory, limits that somebody has set by hand stay.
-
-    Raises:
-        UsageError: the machines would not fit on their host, or one uses too much memory.
     """
-    driver = resizing_driver(cluster)
     has_size = request.cpus is not None or request.memory is not None or bool(request.machines)
-    if driver is None or not has_size:
+    if resizing_driver(cluster) is None or not has_size:
         return []
-    declared = {node.name: node for node in cluster.declaration.created_by_up if not node.is_server}
+    declared = {node.name: node for node in _resizable(cluster)}
     result = []
     for machine in machines:
         if (node := declared.get(machine.name)) is None:
@@ -76,31 +75,60 @@ def changes(cluster: Cluster, machines: Sequence[Machine], request: ClusterReque
             result.append(Change("resize", node.name, details, program="machine"))
         elif texts:
             result.append(Change("resize", node.name, ", ".join(texts)))
-    if result:
-        driver.check_resize(cluster.spec, [node.spec() for node in declared.values()])
     return result
 
 
-def refuse_too_small(
-    cluster: Cluster, sessions: Sessions, survey: Survey, machines: Sequence[Machine]
+def require_capacity(
+    cluster: Cluster, machines: Sequence[Machine], request: ClusterRequest
 ) -> None:
-    """Raise UsageError if what runs on these VMs could not start again with the declared size."""
-    for machine in machines:
-        if machine.name not in survey.nodes:
-            continue
-        spec = cluster.declaration.node(machine.name).spec()
-        tasks = [fate.task for fate in fates(survey, machine.name)]
-        if spec.cpus < (cpus := sum(task.cpus for task in tasks) / 1e9):
-            raise UsageError(
-                f"the tasks on {spec.name} reserve {cpus:g} CPUs, so they could not start again "
-                f"with {spec.cpus:g}",
-                hint=f"set cpus to at least {math.ceil(cpus)}, or lower the reservations first",
-            )
-        if spec.memory < (machine.memory or 0):
-            node = cluster.node(spec.name)
-            used = cluster.view(sessions).run(node, "awk", _USED_MIB, "/proc/meminfo").stdout
-            reserved = sum(task.memory for task in tasks) >> 20
-            require_memory(spec, max(int(used) if used.isdecimal() else 0, reserved))
+    """Ask the driver whether the machines can get the requested size.
+
+    Raises:
+        UsageError: the machines would not fit on their host, or one uses too much memory.
+    """
+    driver = resizing_driver(cluster)
+    if driver is not None and differences(cluster, machines, request):
+        driver.check_resize(cluster.spec, [node.spec() for node in _resizable(cluster)])
+
+
+def _resizable(cluster: Cluster) -> list[DeclaredNode]:
+    return [node for node in cluster.declaration.created_by_up if not node.is_server]
+
+
+def restarting(
+    cluster: Cluster, machines: Sequence[Machine], request: ClusterRequest
+) -> list[Machine]:
+    """Return the running VMs that have to restart to get the requested size."""
+    names = {change.node for change in differences(cluster, machines, request) if change.program}
+    return [machine for machine in machines if machine.name in names]
+
+
+def loses_memory(cluster: Cluster, machine: Machine) -> bool:
+    """Return whether a node is declared with less memory than its machine has."""
+    return cluster.declaration.node(machine.name).spec().memory < (machine.memory or 0)
+
+
+def used_memory(cluster: Cluster, sessions: Sessions, name: str) -> int:
+    """Return the MiB that are in use on a node, or 0 if it cannot tell. Raises NoAnswer."""
+    used = cluster.view(sessions).run(cluster.node(name), "awk", _USED_MIB, "/proc/meminfo").stdout
+    return int(used) if used.isdecimal() else 0
+
+
+def refuse_too_few_cpus(spec: MachineSpec, survey: Survey) -> None:
+    """Raise UsageError if the tasks on a VM reserve more CPUs than it is declared with."""
+    cpus = sum(fate.task.cpus for fate in fates(survey, spec.name)) / 1e9
+    if spec.cpus < cpus:
+        raise UsageError(
+            f"the tasks on {spec.name} reserve {cpus:g} CPUs, so they could not start again "
+            f"with {spec.cpus:g}",
+            hint=f"set cpus to at least {math.ceil(cpus)}, or lower the reservations first",
+        )
+
+
+def refuse_too_little_memory(spec: MachineSpec, survey: Survey, used: int) -> None:
+    """Raise UsageError if a VM is declared with too few MiB for what is used or reserved on it."""
+    reserved = sum(fate.task.memory for fate in fates(survey, spec.name)) >> 20
+    require_memory(spec, max(used, reserved))
 
 
 def apply(cluster: Cluster, names: Collection[str], progress: Progress) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.cluster.cluster import Cluster, stored_declaration
-from provision.cluster.commands.up.observe import refuse_lost_keys
+from provision.cluster.commands.up.requirements import refuse_lost_keys
 from provision.cluster.commands.up.steps import (
     CreateMachines,
     Install,

@@ -1,5 +1,5 @@
 """`provision up` and `provision plan`: create the machines, and install Docker and Consul.
 
-``command`` runs ``observe``, ``plan`` and the executor. ``plan`` lists what happens, in order, and
-``steps`` does it.
+``command`` calls ``declare``, ``observe`` and ``decide``, and then checks the ``requirements``.
+``plan`` lists what happens, in order, and ``steps`` does it.
 """

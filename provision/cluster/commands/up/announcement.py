@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from provision import grouping
-from provision.cluster.commands.up.changes import Plan
+from provision import deprecation, grouping
+from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.driver_choice import remove_failed_attempt
 from provision.cluster.commands.up.inventory_resets import RESET
-from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.steps import SetupStep
 from provision.cluster.model.changes import Change, Verb
 from provision.cluster.steps.operation import Operation
@@ -20,21 +20,22 @@ from provision.terminal import quantity
 _SHOWN_SERVERS = 5
 
 
+@deprecation.keywords(snapshot="proposal")
 @dataclass(frozen=True, slots=True)
 class Announce(SetupStep):
     """Announce the plan, remove a failed attempt, and store the record of the nodes' versions."""
 
-    snapshot: Snapshot = field(repr=False)
+    proposal: UpProposal = field(repr=False)
 
     def describe(self) -> str:
-        nodes = quantity(len(self.snapshot.specs), "node")
-        return f"prepare cluster {self.snapshot.cluster.name} for {nodes}"
+        nodes = quantity(len(self.proposal.specs), "node")
+        return f"prepare cluster {self.proposal.cluster.name} for {nodes}"
 
     def run(self, operation: Operation, /) -> None:
         cluster, output = operation.cluster, operation.output
-        plan, choice = self.snapshot.plan, self.snapshot.choice
+        plan, choice = self.proposal.plan, self.proposal.choice
         kind = "machine" if cluster.declaration.is_rehearsal else "node"
-        nodes = quantity(len(self.snapshot.specs), kind)
+        nodes = quantity(len(self.proposal.specs), kind)
         if cluster.declaration.is_rehearsal:
             images = (machine.image or DEFAULT_RELEASE for machine in cluster.declaration.machines)
             nodes += f" · {' and '.join(dict.fromkeys(map(system_name, images)))}"
@@ -47,11 +48,11 @@ class Announce(SetupStep):
         if choice.abandoned:
             remove_failed_attempt(choice.abandoned)
             cluster.subnet = cluster.declaration.subnet
-        if self.snapshot.versions:
-            versions.write(cluster.store, self.snapshot.versions)
+        if self.proposal.versions:
+            versions.write(cluster.store, self.proposal.versions)
 
 
-def _announce(plan: Plan, output: CommandOutput) -> None:
+def _announce(plan: UpPlan, output: CommandOutput) -> None:
     """Show what a plan that needs no approval does to the things that users have brought."""
 
     def kind(change: Change) -> tuple[str, str]:
@@ -72,7 +73,7 @@ def _announce(plan: Plan, output: CommandOutput) -> None:
         output.progress("", f"{'warning' if effect.verb == Verb.STOP else 'note'}: {effect}")
 
 
-def _announce_addresses(plan: Plan, output: CommandOutput) -> None:
+def _announce_addresses(plan: UpPlan, output: CommandOutput) -> None:
     """Show the addresses that the plan selects, and what they expose."""
     servers = [server for server in plan.addresses if server.reason]
     shown = servers if output.verbosity else servers[:_SHOWN_SERVERS]

@@ -22,7 +22,7 @@ from provision.machines.driver import MachineState
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class UpPlan:
     """The changes that bring a cluster to a new declaration, in order.
 
     Parameters:
@@ -103,7 +103,7 @@ class Plan:
 
 def compare(
     before: Declaration | None, after: Declaration, states: Mapping[str, MachineState]
-) -> Plan:
+) -> UpPlan:
     """Return the changes of machines and roles that lead from one declaration to another.
 
     Parameters:
@@ -144,7 +144,7 @@ def compare(
         was_plain = before is not None and node.name in before.plain_names
         if was_plain and state is not None and not node.is_plain:
             changes.append(Change("adopt", node.name, f"plain machine -> {roles}"))
-    return Plan(before, after, changes)
+    return UpPlan(before, after, changes)
 
 
 def _size(node: DeclaredNode) -> str:
@@ -153,7 +153,7 @@ def _size(node: DeclaredNode) -> str:
     return ", ".join(filter(None, [cpus, f"{node.memory} MiB", disk, node.image]))
 
 
-def with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:
+def with_changes(plan: UpPlan, changes: Iterable[Change], survey: Survey) -> UpPlan:
     """Return a plan with more changes, and with their effects."""
     all_changes, all_effects = list(plan.changes), list(plan.effects)
     for change in changes:

@@ -1,4 +1,4 @@
-"""`provision up`: observe, plan, execute. ``plan`` lists what it does, in order."""
+"""`provision up`: declare, observe, plan, execute. ``plan`` lists what it does, in order."""
 
 from __future__ import annotations
 
@@ -6,10 +6,13 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from provision.cluster.commands.up.changes import Plan
-from provision.cluster.commands.up.observe import observe, with_driver_warnings, with_requirements
+from provision.cluster.commands.up.changes import UpPlan
+from provision.cluster.commands.up.decide import decide
+from provision.cluster.commands.up.declare import declare
+from provision.cluster.commands.up.observe import observe_cluster
 from provision.cluster.commands.up.plan import plan
 from provision.cluster.commands.up.request import UpRequest
+from provision.cluster.commands.up.requirements import with_driver_warnings, with_requirements
 from provision.cluster.commands.up.result import Up
 from provision.cluster.commands.up.review import Review
 from provision.cluster.connections.each_machine import raise_failures
@@ -27,7 +30,7 @@ def up(
     name: str,
     request: UpRequest,
     output: CommandOutput,
-    approve: Callable[[Plan], None] | None = None,
+    approve: Callable[[UpPlan], None] | None = None,
     consent: Consent | None = None,
 ) -> Up:
     """Create missing machines, and install Docker and Consul; see ``provision.cluster.up``."""
@@ -37,15 +40,17 @@ def up(
     def steps(execution: Execution) -> list[Step[Operation] | Phase]:
         sessions = execution.sessions
         execution.cleanup.enter_context(linked(execution.store))
-        snapshot = observe(execution.store, request, sessions, execution.progress)
-        raise_failures(snapshot.failures, "cannot be adopted")
-        snapshot = with_requirements(snapshot, request, sessions)
+        declared = declare(execution.store, request)
+        snapshot = observe_cluster(declared, sessions, execution.progress)
+        proposal = decide(snapshot)
+        raise_failures(proposal.failures, "cannot be adopted")
+        proposal = with_requirements(proposal, request, sessions)
         if execution.check:
-            snapshot = with_driver_warnings(snapshot)
-        execution.cluster = snapshot.cluster
-        wanted = request.for_declaration(snapshot.cluster.declaration)
-        snapshot = review.show(snapshot, sessions, install=wanted.install, check=execution.check)
-        return plan(snapshot, wanted)
+            proposal = with_driver_warnings(proposal)
+        execution.cluster = proposal.cluster
+        wanted = declared.request
+        proposal = review.show(proposal, sessions, install=wanted.install, check=execution.check)
+        return plan(proposal, wanted)
 
     result: Up = execute(
         workspace,

@@ -2,35 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from provision.agent.cluster.survey.stored import may_hold_data
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import inventory_plan
-from provision.cluster.commands.up.changes import Plan, with_changes
+from provision.cluster.commands.up.changes import UpPlan, with_changes
 from provision.cluster.model.changes import Change, Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes import port_restriction
 from provision.cluster.project.project_file import FILE
-from provision.cluster.survey import (
-    addresses,
-    network,
-    owner,
-)
-from provision.cluster.survey.look import (
-    SECTIONS,
-    surviving_disks,
-)
+from provision.cluster.survey import addresses, network, owner
+from provision.cluster.survey.look import SECTIONS
 from provision.cluster.survey.model import Survey
-from provision.machines.driver import Machine
 from provision.terminal import quantity
 
 
 def with_differences(
-    plan: Plan,
+    plan: UpPlan,
     cluster: Cluster,
     preview: Cluster,
     present: Cluster | None,
@@ -39,11 +31,11 @@ def with_differences(
     request: ClusterRequest,
     resizes: Sequence[Change],
     install: bool,
-) -> Plan:
+) -> UpPlan:
     """Add the changes of settings to a plan that has those of machines and roles.
 
     Parameters:
-        cluster, present: as in ``Snapshot``.
+        cluster, present: as in ``UpProposal``.
         preview: ``cluster`` with the endpoints that it is about to get.
     """
     changes = [_with_contents(change, survey) for change in plan.changes]
@@ -63,36 +55,35 @@ def with_differences(
     return with_changes(replace(plan, changes=[], warnings=[*ignored, *exposures]), changes, survey)
 
 
-def of_lost_machines(
-    cluster: Cluster, machines: Sequence[Machine], survey: Survey, created: Sequence[str]
+def of_recreated_machines(
+    present: Cluster, surviving_disks: Collection[str], survey: Survey, created: Sequence[str]
 ) -> Iterator[Effect]:
     """Yield what the machines that are created again have kept and lost."""
-    surviving = set(surviving_disks(cluster, machines))
-    for name in (name for name in created if name in cluster.endpoints):
-        if name in surviving:
-            is_container = (
-                cluster.declaration.node(name).driver or cluster.driver.name
-            ) == "docker"
+    for name in created:
+        if name not in present.endpoints:
+            continue
+        if name not in surviving_disks:
+            yield from _of_lost_data(survey, name, keeps_volumes=False)
+            continue
+        driver = present.declaration.node(name).driver or present.driver.name
+        if driver == "docker":
             details = "its other files, including Consul's data, were lost with its container"
-            yield Effect(
-                Verb.KEEP, Kind.ALL, "volumes and images", name, details if is_container else ""
-            )
-            if not is_container:
-                continue
-        for service in survey.services:
-            data = [
-                *(() if name in surviving else service.volumes),
-                *filter(may_hold_data, service.binds),
-            ]
-            if data and name in service.ran_on:
-                details = f"the new machine lacks its data in {', '.join(data)}"
-                yield Effect(
-                    Verb.STOP if service.has_home else Verb.RESTART,
-                    Kind.SERVICE,
-                    service.name,
-                    name,
-                    details,
-                )
+            yield Effect(Verb.KEEP, Kind.ALL, "volumes and images", name, details)
+            yield from _of_lost_data(survey, name, keeps_volumes=True)
+        else:
+            yield Effect(Verb.KEEP, Kind.ALL, "volumes and images", name, "")
+
+
+def _of_lost_data(survey: Survey, name: str, *, keeps_volumes: bool) -> Iterator[Effect]:
+    """Yield an effect for each service whose data was on a lost machine."""
+    for service in survey.services:
+        volumes = () if keeps_volumes else service.volumes
+        folders = filter(may_hold_data, service.binds)
+        data = [*volumes, *folders]
+        if data and name in service.ran_on:
+            verb = Verb.STOP if service.has_home else Verb.RESTART
+            details = f"the new machine lacks its data in {', '.join(data)}"
+            yield Effect(verb, Kind.SERVICE, service.name, name, details)
 
 
 def _with_contents(change: Change, survey: Survey) -> Change:

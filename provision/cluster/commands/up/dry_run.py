@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from provision import deprecation
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import inventory_plan, role_arguments
-from provision.cluster.commands.up.changes import Plan, with_changes
+from provision.cluster.commands.up.changes import UpPlan, with_changes
 from provision.cluster.commands.up.pending_repairs import pending_repairs
-from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.inventories.merged import encrypted_names
 from provision.cluster.inventories.source import LostInventory
 from provision.cluster.model.changes import Change
@@ -46,12 +47,13 @@ _IMPROVEMENTS = {
 earlier release set it up. See playbooks/roles/consul/tasks/improvements.yml."""
 
 
-def with_dry_run(snapshot: Snapshot, sessions: Sessions) -> Plan:
+@deprecation.keywords(snapshot="proposal")
+def with_dry_run(proposal: UpProposal, sessions: Sessions) -> UpPlan:
     """Return the plan with the changes that the playbooks report in check mode.
 
     This takes about as long as the playbooks themselves, and never leads to a refusal.
     """
-    result, present = snapshot.plan, snapshot.present
+    result, present = proposal.plan, proposal.present
     if present is None or not (present.nodes and result.new.nodes):
         return result
     has_consul, store = result.new.has_consul, present.store
@@ -59,9 +61,9 @@ def with_dry_run(snapshot: Snapshot, sessions: Sessions) -> Plan:
     busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
     nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
     # The stored inventory describes the present declaration, so the playbooks run on that.
-    cluster = inventory_plan.carry(present, snapshot.cluster)
+    cluster = inventory_plan.carry(present, proposal.cluster)
     cluster.use_settings(
-        snapshot.cluster.project, {**snapshot.cluster.variables, "consul_enabled": has_consul}
+        proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
     )
     differences = [Change("version", *pair) for pair in versions.differences(cluster, nodes)]
     changes: list[Change] = []
@@ -75,10 +77,10 @@ def with_dry_run(snapshot: Snapshot, sessions: Sessions) -> Plan:
         changes += playbook_changes(cluster, sessions, nodes, parts, "update", facts)
         changes += pending_repairs(cluster, sessions)
     changes += [*_switches(cluster, result.new), *differences]
-    result = with_changes(result, changes, snapshot.survey)
+    result = with_changes(result, changes, proposal.survey)
     if store.imported.exists():  # An export omits the inventory that its nodes follow.
-        present = inventory_plan.carry(present, snapshot.cluster)
-    variables = changed_variables(present, snapshot.cluster) if result.changes else {}
+        present = inventory_plan.carry(present, proposal.cluster)
+    variables = changed_variables(present, proposal.cluster) if result.changes else {}
     notes = [*result.notes, *_improvements(facts)]
     refusals = filter(None, (values.get("swarm_record_refusal") for values in facts.values()))
     warnings = [*result.warnings, *(f"`bootstrap` would fail: {text}" for text in refusals)]

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from provision import deprecation
 from provision.cluster.commands.up import inventory_plan
 from provision.cluster.commands.up.announcement import Announce
+from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.request import UpRequest
-from provision.cluster.commands.up.snapshot import Snapshot
 from provision.cluster.commands.up.steps import (
     Connect,
     CreateMachines,
@@ -29,86 +30,87 @@ from provision.cluster.steps.step import Step
 Steps = Sequence[Step[Operation]]
 
 
-def plan(snapshot: Snapshot, request: UpRequest) -> list[Step[Operation] | Phase]:
+@deprecation.keywords(snapshot="proposal")
+def plan(proposal: UpProposal, request: UpRequest) -> list[Step[Operation] | Phase]:
     """Return the phases as the terminal shows them. One without steps is left out there."""
-    machines = Machines(snapshot.specs)
-    question = "Continue?" if snapshot.plan.needs_approval else ""
-    is_rehearsal = snapshot.cluster.declaration.is_rehearsal
+    machines = Machines(proposal.specs)
+    question = "Continue?" if proposal.plan.needs_approval else ""
+    is_rehearsal = proposal.cluster.declaration.is_rehearsal
     return [
-        Announce(snapshot, question=question),
-        Phase("Leaving nodes", _remove_nodes(snapshot), _departed(snapshot)),
-        Phase("Node image", _prepare_image(snapshot, request, machines)),
-        Phase("Machines", _create_machines(snapshot, request, machines)),
+        Announce(proposal, question=question),
+        Phase("Leaving nodes", _remove_nodes(proposal), _departed(proposal)),
+        Phase("Node image", _prepare_image(proposal, request, machines)),
+        Phase("Machines", _create_machines(proposal, request, machines)),
         *([Phase("Rehearsal", [Imitate()])] if is_rehearsal else []),
-        Phase("Connections", [Connect(snapshot.survey)] if request.install else []),
-        Phase("Restarts", _restart_resized_vms(snapshot, request)),
+        Phase("Connections", [Connect(proposal.survey)] if request.install else []),
+        Phase("Restarts", _restart_resized_vms(proposal, request)),
         Phase(
-            snapshot.plan.software,
-            _install_software(snapshot, request, machines),
+            proposal.plan.software,
+            _install_software(proposal, request, machines),
             counts_changes=True,
         ),
-        SaveSettings(snapshot.plan, machines, is_installed=request.install),
+        SaveSettings(proposal.plan, machines, is_installed=request.install),
     ]
 
 
-def _remove_nodes(snapshot: Snapshot) -> Steps:
+def _remove_nodes(proposal: UpProposal) -> Steps:
     """Promote, demote and remove nodes, while the cluster still has its saved declaration."""
-    saved = inventory_plan.carry(snapshot.present or snapshot.cluster, snapshot.cluster)
-    return [OnSavedCluster(step, saved) for step in snapshot.departures]
+    saved = inventory_plan.carry(proposal.present or proposal.cluster, proposal.cluster)
+    return [OnSavedCluster(step, saved) for step in proposal.departures]
 
 
-def _departed(snapshot: Snapshot) -> str:
-    counts = {verb: len(snapshot.plan.nodes(verb)) for verb in ("remove", "demote", "promote")}
+def _departed(proposal: UpProposal) -> str:
+    counts = {verb: len(proposal.plan.nodes(verb)) for verb in ("remove", "demote", "promote")}
     return ", ".join(f"{count} {verb}d" for verb, count in counts.items() if count)
 
 
-def _prepare_image(snapshot: Snapshot, request: UpRequest, machines: Machines) -> Steps:
+def _prepare_image(proposal: UpProposal, request: UpRequest, machines: Machines) -> Steps:
     step = PrepareImage(
         machines,
         baked=request.install and request.baked,
-        removed=snapshot.full_plan.nodes("remove"),
-        expected=_Effects.of(snapshot).of_settings,
+        removed=proposal.full_plan.nodes("remove"),
+        expected=_Effects.of(proposal).of_settings,
     )
     return [step]
 
 
-def _create_machines(snapshot: Snapshot, request: UpRequest, machines: Machines) -> Steps:
-    changes = snapshot.full_plan
+def _create_machines(proposal: UpProposal, request: UpRequest, machines: Machines) -> Steps:
+    changes = proposal.full_plan
     step = CreateMachines(
         machines,
         new=changes.new_nodes,
         stopped=changes.nodes("start"),
         resized=[name for name in changes.nodes("resize") if name not in changes.reboots],
         next_playbook="install" if request.install else "",
-        expected=_Effects.of(snapshot).of_creation,
+        expected=_Effects.of(proposal).of_creation,
     )
     return [step]
 
 
-def _restart_resized_vms(snapshot: Snapshot, request: UpRequest) -> Steps:
-    changes = snapshot.full_plan
+def _restart_resized_vms(proposal: UpProposal, request: UpRequest) -> Steps:
+    changes = proposal.full_plan
     # After an interruption at the last machine, the installation finishes its restart.
     may_be_unfinished = (
-        not request.install and changes.old is not None and resize.needs_restart(snapshot.cluster)
+        not request.install and changes.old is not None and resize.needs_restart(proposal.cluster)
     )
     if not changes.new.nodes or not (changes.reboots or may_be_unfinished):
         return []
-    expected = _Effects.of(snapshot).of_reboots
+    expected = _Effects.of(proposal).of_reboots
     new = changes.new_nodes
     return [ResizeRunning(new, expected=expected, restarting=changes.reboots, wait=request.wait)]
 
 
-def _install_software(snapshot: Snapshot, request: UpRequest, machines: Machines) -> Steps:
+def _install_software(proposal: UpProposal, request: UpRequest, machines: Machines) -> Steps:
     """Run playbooks/install.yml, which installs Docker and Consul."""
     if not request.install:
         return []
-    is_new = snapshot.plan.old is None
+    is_new = proposal.plan.old is None
     step = Install(
         "install",
         machines=machines,
-        asks_versions=bool(snapshot.plan.changes or snapshot.survey.silent or is_new),
-        expected=_Effects.of(snapshot).of_installation,
-        restarting=snapshot.full_plan.nodes("restart"),
+        asks_versions=bool(proposal.plan.changes or proposal.survey.silent or is_new),
+        expected=_Effects.of(proposal).of_installation,
+        restarting=proposal.full_plan.nodes("restart"),
         wait=request.wait,
     )
     return [step]
@@ -124,9 +126,9 @@ class _Effects:
     of_installation: Sequence[Effect]
 
     @classmethod
-    def of(cls, snapshot: Snapshot) -> _Effects:
-        changes = snapshot.full_plan
-        of_departures = [effect for step in snapshot.departures for effect in step.effects()]
+    def of(cls, proposal: UpProposal) -> _Effects:
+        changes = proposal.full_plan
+        of_departures = [effect for step in proposal.departures for effect in step.effects()]
         remaining = [effect for effect in changes.effects if effect not in of_departures]
         created = changes.nodes("create")
         rebooted = changes.reboots

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from provision.cluster.commands.up.changes import Plan, with_changes
+from provision.cluster.commands.up.changes import UpPlan, with_changes
 from provision.cluster.commands.up.dry_run import with_dry_run
-from provision.cluster.commands.up.snapshot import Snapshot
+from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.model.changes import Effect
 from provision.cluster.steps.consent import Consent
 from provision.errors import UsageError
@@ -21,11 +21,11 @@ class Review:
         approve, consent: as for ``up``.
     """
 
-    def __init__(self, approve: Callable[[Plan], None] | None, consent: Consent | None) -> None:
+    def __init__(self, approve: Callable[[UpPlan], None] | None, consent: Consent | None) -> None:
         self._approve = approve
         self._has_consent = consent is not None
         self._answers = consent or Consent(yes=approve is not None)
-        self._plans: list[Plan] = []
+        self._plans: list[UpPlan] = []
 
     @property
     def consent(self) -> Consent:
@@ -33,8 +33,8 @@ class Review:
         return replace(self._answers, show_effect=self._show_effect)
 
     def show(
-        self, snapshot: Snapshot, sessions: SessionPool, *, install: bool, check: bool
-    ) -> Snapshot:
+        self, snapshot: UpProposal, sessions: SessionPool, *, install: bool, check: bool
+    ) -> UpProposal:
         """Show a plan once if it needs approval, and return the snapshot with what was shown.
 
         Raises:

@@ -1,48 +1,52 @@
-"""What the planner of `up` knows."""
+"""The facts from which `up` plans."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.up.changes import Plan
-from provision.cluster.commands.up.driver_choice import DriverChoice
-from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Step
+from provision.cluster.commands.up.declare import DeclaredCluster
+from provision.cluster.commands.up.without_consul import ConsulAgents
+from provision.cluster.model.declaration import Declaration
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.versions import Record
 from provision.errors import ProvisionError
-from provision.machines.driver import MachineSpec
+from provision.machines.driver import Endpoint, Machine
 
 
 @dataclass(frozen=True, slots=True)
-class Snapshot:
-    """The cluster as it is and as it is declared, and the differences.
+class UpSnapshot:
+    """What the driver and the nodes have answered about a declared cluster.
+
+    An error stands for an answer that could not be read. The planner raises it when it needs that
+    answer, so that it does not hide an earlier refusal.
 
     Parameters:
-        plan: the differences, as `provision plan` shows them.
-        cluster: the cluster with its new declaration. It is not saved yet.
-        present: the cluster as it is saved; None if it is new.
-        specs: the machines. A new server's has the host key with which it was surveyed.
+        machines: the machines that the driver lists.
+        new_servers: how to reach the servers that are not adopted yet.
         failures: the errors of new servers that cannot be surveyed. `up` cannot adopt them.
-        departures: the steps that promote, demote and remove nodes of the saved cluster.
-        versions: the record of what the nodes run, if software is to be installed.
-        checked_plan: ``plan`` with what a dry run of the playbooks has found, if there was one.
+        surviving_disks: the nodes whose machines are gone, while their disks still exist.
+        used_memory: the MiB in use on each running VM that is declared with less memory.
+        consul_agents: the agents of a cluster that is newly declared without Consul.
     """
 
-    plan: Plan
+    declared: DeclaredCluster
     survey: Survey
-    cluster: Cluster
-    present: Cluster | None
-    choice: DriverChoice
-    specs: Sequence[MachineSpec]
-    failures: Mapping[str, ProvisionError]
-    departures: Sequence[Step[Operation]] = ()
-    versions: Record | None = None
-    checked_plan: Plan | None = None
+    machines: Sequence[Machine] = ()
+    new_servers: Mapping[str, Endpoint] = field(default_factory=dict)
+    failures: Mapping[str, ProvisionError] = field(default_factory=dict)
+    surviving_disks: Collection[str] = ()
+    used_memory: Mapping[str, int | Exception] = field(default_factory=dict)
+    consul_agents: ConsulAgents | Exception | None = None
 
     @property
-    def full_plan(self) -> Plan:
-        """Return all changes that are known."""
-        return self.checked_plan or self.plan
+    def old_declaration(self) -> Declaration | None:
+        """Return the saved declaration, or None if the cluster has no machines."""
+        present = self.declared.present
+        has_machines = self.declared.has_machines or bool(self.machines)
+        return present.declaration if present and has_machines else None
+
+    def preview(self) -> Cluster:
+        """Return a copy of the declared cluster that has the new servers too."""
+        cluster = self.declared.cluster
+        return replace(cluster, endpoints={**cluster.endpoints, **self.new_servers})

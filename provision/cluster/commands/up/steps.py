@@ -14,8 +14,8 @@ from provision.access.view import NoAnswer, Node
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bake import baked_software, with_baked_images
-from provision.cluster.commands.up.changes import Plan
-from provision.cluster.commands.up.observe import refuse
+from provision.cluster.commands.up.changes import UpPlan
+from provision.cluster.commands.up.refusals import refuse
 from provision.cluster.commands.up.result import Up
 from provision.cluster.connections import login_choice
 from provision.cluster.connections.each_machine import raise_failures
@@ -290,7 +290,7 @@ class Install(SetupStep):
 class SaveSettings(SetupStep):
     """The last step of `up`, which returns its result."""
 
-    plan: Plan
+    plan: UpPlan
     machines: Machines
     is_installed: bool
 

@@ -1,12 +1,13 @@
-"""Check that a cluster can be declared without Consul. Nothing here changes a node."""
+"""Check that a cluster can be declared without Consul. This reaches no node."""
 
 from __future__ import annotations
 
-from provision.agent.cluster.ownership import has_own_consul
+from collections.abc import Sequence
+from dataclasses import dataclass
+
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import declared_variables
 from provision.errors import UsageError
-from provision.transport.session import Sessions
 
 _DEPENDENT_SWITCHES = ("consul_containers", "consul_dns", "consul_services")
 
@@ -15,6 +16,19 @@ _STOP_AGENTS = (
     "'systemctl disable --now consul; systemctl reset-failed consul || true'"
 )
 """Consul exits with 1 when it is stopped, which leaves a failed unit."""
+
+
+@dataclass(frozen=True, slots=True)
+class ConsulAgents:
+    """What the nodes answer about the cluster's Consul.
+
+    Parameters:
+        active: the nodes on which it runs or starts at boot.
+        unknown: a line for each node that does not answer, with the reason.
+    """
+
+    active: Sequence[str] = ()
+    unknown: Sequence[str] = ()
 
 
 def refuse_dependent_settings(cluster: Cluster) -> None:
@@ -38,25 +52,21 @@ def refuse_dependent_settings(cluster: Cluster) -> None:
             )
 
 
-def refuse_running_agents(cluster: Cluster, sessions: Sessions) -> None:
+def require_stopped(cluster_name: str, agents: ConsulAgents) -> None:
     """Raise UsageError unless the cluster's Consul agents are stopped for good.
 
     Programs may depend on the agents, so only the user may stop them. They cannot keep running
     either, because later removals of nodes would no longer protect their quorum.
     """
-    view = cluster.view(sessions)
-    answers, unknown = view.ask_each(
-        view.nodes, lambda node: view.call(node, has_own_consul, action="look for Consul")
-    )
-    problem = f"cluster '{cluster.name}' cannot be declared without Consul"
-    if unknown:
+    problem = f"cluster '{cluster_name}' cannot be declared without Consul"
+    if agents.unknown:
         raise UsageError(
-            f"{problem} until all nodes answer: {'; '.join(map(str, unknown))}",
+            f"{problem} until all nodes answer: {'; '.join(agents.unknown)}",
             hint="run `provision up --consul --no-install` to start the machines first",
         )
-    if names := [node.name for node in answers if answers[node]]:
+    if agents.active:
         raise UsageError(
             f"{problem}, because Consul runs or starts at boot on "
-            f"{', '.join(names)}; nothing was changed",
+            f"{', '.join(agents.active)}; nothing was changed",
             hint=f"run `{_STOP_AGENTS}` first if nothing needs Consul; its data stays on the nodes",
         )

@@ -10,7 +10,9 @@ from dataclasses import dataclass
 
 import pytest
 
-from provision.cluster.commands.up.observe import observe
+from provision.cluster.commands.up.decide import decide
+from provision.cluster.commands.up.declare import declare
+from provision.cluster.commands.up.observe import observe_cluster
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.servers import read_servers
@@ -199,14 +201,11 @@ def test_the_survey_waits_for_cloud_init_and_apt(
             site.first.run("hostname booted; systemctl stop cloud-final")
 
     def host_names(request: ClusterRequest, **variables: str) -> list[str]:
+        store = ClusterStore(site.cli.folder / "workspace", "lab")
+        declared = declare(store, UpRequest(request, variables=variables))
         with SessionPool() as sessions:
-            snapshot = observe(
-                ClusterStore(site.cli.folder / "workspace", "lab"),
-                UpRequest(request, variables=variables),
-                sessions,
-                finish_boot,
-            )
-        return [node.host_name or node.name for node in snapshot.cluster.declaration.nodes]
+            proposal = decide(observe_cluster(declared, sessions, finish_boot))
+        return [node.host_name or node.name for node in proposal.cluster.declaration.nodes]
 
     with monkeypatch.context() as patch:
         patch.setattr(system, "BUSY_TIMEOUT", 0)
