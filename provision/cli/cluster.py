@@ -14,6 +14,7 @@ from provision.cli import data
 from provision.cli.console import open_output
 from provision.cli.context import common_options, settings
 from provision.cli.groups import CommandGroup
+from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import (
     consent,
     gated,
@@ -354,15 +355,28 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
 
 
 @command.command("grants")
+@json_option
 @common_options
 @click.pass_context
-def grants_(ctx: click.Context, /) -> None:
+def grants_(ctx: click.Context, /, as_json: bool = False) -> None:
     """List who has access to the cluster."""
     from provision.cluster.commands.sharing import ssh_keys
     from provision.cluster.credentials.grants import Grants
 
     cluster = open_cluster(ctx)
     grants = Grants(cluster.store).all()
+    if as_json:
+        documents = [
+            {
+                "name": grant.name,
+                "days_left": round(grant.days_left, 2),
+                "fingerprints": [ssh_keys.format_fingerprint(key) for key in grant.ssh_keys],
+                "is_revocation_incomplete": grant.revoked,
+            }
+            for grant in grants
+        ]
+        print_json(documents)
+        return
     if not grants:
         click.echo(f"only you have access to cluster {cluster.name}")
         return

@@ -10,6 +10,7 @@ import click
 
 from provision.agent.spec import Param, Spec
 from provision.cli.context import common_options
+from provision.cli.json_output import json_option, print_json
 from provision.cli.output import heading, table
 from provision.errors import UsageError, did_you_mean
 from provision.installed_ansible import ansible_command
@@ -20,8 +21,9 @@ if TYPE_CHECKING:
 
 @click.command("doc")
 @click.argument("module", required=False)
+@json_option
 @common_options
-def command(module: str | None) -> None:
+def command(module: str | None, as_json: bool = False) -> None:
     """Show a module's documentation, or list the modules.
 
     For a collection, such as provision.cluster, list its roles and playbooks. For one of its roles,
@@ -33,26 +35,31 @@ def command(module: str | None) -> None:
     catalog = load_catalog()
     if module is None:
         specs = (catalog.find(name) for name in sorted(catalog.names()))
-        table(
-            ("MODULE", "DESCRIPTION"),
-            [(spec.fqcn, spec.summary) for spec in specs if spec is not None],
-        )
+        rows = [(spec.fqcn, spec.summary) for spec in specs if spec is not None]
+        if as_json:
+            print_json([{"name": name, "summary": summary} for name, summary in rows])
+        else:
+            table(("MODULE", "DESCRIPTION"), rows)
         return
     spec = catalog.find(module)
     if spec is None:
-        if _show_from_collection(module):
+        if _show_from_collection(module, as_json=as_json):
             return
         raise UsageError(
             f"there is no module '{module}'",
             hint=did_you_mean(module, catalog.names()) or "run `provision doc` to list the modules",
         )
-    if isinstance(spec, ForeignSpec):
+    if as_json and isinstance(spec, ForeignSpec):
+        print_json(_foreign_as_json(spec))
+    elif as_json:
+        print_json(_module_as_json(spec))
+    elif isinstance(spec, ForeignSpec):
         _show_foreign(spec)
     else:
         _show(spec)
 
 
-def _show_from_collection(name: str) -> bool:
+def _show_from_collection(name: str, *, as_json: bool) -> bool:
     """Show a collection, or its role and playbook of this name. Return whether any exists."""
     from provision.cli.ansible_cfg import ansible_settings
     from provision.playbook.collections import DEFAULT_PATH, Collections, split_name
@@ -64,24 +71,46 @@ def _show_from_collection(name: str) -> bool:
     if folder is None:
         return False
     roles, playbooks = installed.role_names(collection), installed.playbook_names(collection)
-    if not short:
+    if short and short not in (*roles, *playbooks):
+        return False
+    role = folder / "roles" / short if short in roles else None
+    playbook = installed.playbook(name) if short in playbooks else None
+
+    if as_json and short:
+        entry_points = _entry_points_as_json(role) if role else []
+        print_json({"name": name, "role": role, "entry_points": entry_points, "playbook": playbook})
+    elif as_json:
+        document = {
+            "name": name,
+            "folder": folder,
+            "roles": [f"{collection}.{entry}" for entry in roles],
+            "playbooks": [f"{collection}.{entry}" for entry in playbooks],
+        }
+        print_json(document)
+    elif short:
+        if role:
+            _show_role(name, role)
+        if playbook:
+            click.echo(f"playbook: {playbook}")
+    else:
         for title, names in (("roles", roles), ("playbooks", playbooks)):
             heading(title)
             click.echo("\n".join(f"  {collection}.{entry}" for entry in names) or "  none")
         click.echo(f"\nfolder: {folder}\ncollections path: {folder.parents[2]}")
-    if short in roles:
-        _show_role(name, folder / "roles" / short)
-    if short in playbooks:
-        click.echo(f"playbook: {installed.playbook(name)}")
-    return not short or short in (*roles, *playbooks)
+    return True
 
 
-def _show_role(name: str, folder: Path) -> None:
+def _entry_points(folder: Path) -> dict[str, dict[str, Any]]:
+    """Return the argument specs of a role by the name of their file of tasks."""
     from provision.located import load_yaml
     from provision.playbook.search import find_in_role
 
     file = find_in_role(folder, "meta", "argument_specs") or find_in_role(folder, "meta", "main")
-    for entry_point, spec in _sections(file and load_yaml(file), "argument_specs").items():
+    return _sections(file and load_yaml(file), "argument_specs")
+
+
+def _show_role(name: str, folder: Path) -> None:
+    for entry_point, spec in _entry_points(folder).items():
         heading(name if entry_point == "main" else f"{name}, tasks_from: {entry_point}")
         click.echo(f"  {spec.get('short_description', '')}\n")
         _show_params(_role_params(spec), "  ")
@@ -160,3 +189,51 @@ def _show_params(params: Iterable[Param], indent: str) -> None:
         if param.doc:
             click.echo(f"{indent}    {param.doc}")
         _show_params(param.options, indent + "    ")
+
+
+def _entry_points_as_json(folder: Path) -> list[dict[str, Any]]:
+    return [
+        {
+            "name": name,
+            "summary": spec.get("short_description", ""),
+            "parameters": [_param_as_json(param) for param in _role_params(spec)],
+        }
+        for name, spec in _entry_points(folder).items()
+    ]
+
+
+def _foreign_as_json(spec: ForeignSpec) -> dict[str, Any]:
+    return {
+        "name": spec.fqcn,
+        "summary": spec.summary,
+        "file": None if spec.refusal else spec.path,
+        "refusal": spec.refusal,
+        "hint": spec.hint,
+    }
+
+
+def _module_as_json(spec: Spec) -> dict[str, Any]:
+    return {
+        "name": spec.fqcn,
+        "summary": spec.summary,
+        "parameters": [_param_as_json(param) for param in spec.params],
+        "unsupported": dict(spec.refused),
+        "returns": dict(spec.returns),
+        "has_check_mode": spec.check_mode,
+        "has_diff": spec.diff,
+    }
+
+
+def _param_as_json(param: Param) -> dict[str, Any]:
+    return {
+        "name": param.name,
+        "description": param.doc,
+        "type": param.type,
+        "elements": param.elements,
+        "is_required": param.required,
+        "default": param.default,
+        "choices": list(param.choices or ()),
+        "aliases": list(param.aliases),
+        "is_secret": param.secret,
+        "parameters": [_param_as_json(option) for option in param.options],
+    }

@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import click
 
 from provision.cli.context import common_options, settings
+from provision.cli.json_output import json_option, print_json
+
+if TYPE_CHECKING:
+    from provision.machines.host import Diagnosis
 
 _MARKS = {"ok": ("ok  ", "green"), "warn": ("warn", "yellow"), "fail": ("FAIL", "red")}
 
 
 @click.command("doctor")
+@json_option
 @common_options
 @click.pass_context
-def command(ctx: click.Context, /) -> int:
+def command(ctx: click.Context, /, as_json: bool = False) -> int:
     """Check this machine's prerequisites.
 
     Shows which drivers work, which one `up` chooses, and how to install what is missing. If there
@@ -22,14 +29,27 @@ def command(ctx: click.Context, /) -> int:
     \b
     Examples:
       provision doctor
+      provision doctor --json
     """
     from provision.cluster.survey import preflight
     from provision.machines.host import examine
 
     checks = [*examine(), *preflight.checks(settings(ctx).workspace, settings(ctx).cluster)]
-    for check in checks:
-        mark, color = _MARKS[check.status]
-        click.echo(f"{click.style(mark, fg=color)}  {check.name}: {check.finding}")
-        if check.fix and check.status != "ok":
-            click.echo(f"      fix: {check.fix}")
+    if as_json:
+        print_json([_as_json(check) for check in checks])
+    else:
+        for check in checks:
+            _show(check)
     return 1 if any(check.status == "fail" for check in checks) else 0
+
+
+def _as_json(check: Diagnosis) -> dict[str, str]:
+    fix = "" if check.status == "ok" else check.fix
+    return {"name": check.name, "status": check.status, "finding": check.finding, "fix": fix}
+
+
+def _show(check: Diagnosis) -> None:
+    mark, color = _MARKS[check.status]
+    click.echo(f"{click.style(mark, fg=color)}  {check.name}: {check.finding}")
+    if check.fix and check.status != "ok":
+        click.echo(f"      fix: {check.fix}")

@@ -12,6 +12,7 @@ import click
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.html_report import html_option
+from provision.cli.json_output import print_json
 from provision.cli.operation import gated
 from provision.cli.output import heading, table
 from provision.cli.repository import open_repository, password_option, repository_option
@@ -31,7 +32,9 @@ _RESTORE_SUMMARY = "rebuild the latest backup on an isolated throwaway cluster"
 
 @click.command("drill")
 @click.argument("name", required=False, metavar="[DRILL|all]")
-@click.option("--list", "listing", is_flag=True, help="List the drills.")
+@click.option(
+    "--list", "listing", is_flag=True, help="List the drills. Add `--json -` to print JSON."
+)
 @click.option(
     "--node",
     shell_complete=complete_nodes,
@@ -92,7 +95,11 @@ def command(
 
     if name is None or listing:
         rows = [(drill.name, drill.summary) for drill in DRILLS.values()]
-        table(("DRILL", ""), [*rows, (RESTORE, _RESTORE_SUMMARY)])
+        rows.append((RESTORE, _RESTORE_SUMMARY))
+        if str(report) == "-":  # A file is for reports, which a list must not replace.
+            print_json([{"name": drill, "summary": summary} for drill, summary in rows])
+        else:
+            table(("DRILL", ""), rows)
         return 0
     drills = (
         list(DRILLS.values()) if name == ALL else [] if name == RESTORE else [_find(name, DRILLS)]

@@ -23,6 +23,7 @@ from provision.cli.cluster_inventory import (
     rehearsed_inventory,
 )
 from provision.cli.context import Settings, common_options, settings
+from provision.cli.json_output import json_option, print_json
 from provision.cli.rehearsal_vault import playbook_vault, use_for_rehearsal
 from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.cli.vault_passwords import vault_options
@@ -101,7 +102,9 @@ def configured_inventory(
 
 @click.command("inventory")
 @sources_option
-@click.option("--list", "mode", flag_value="list", default="list", help="Print JSON. [default]")
+@click.option(
+    "--list", "--json", "mode", flag_value="list", default="list", help="Print JSON. [default]"
+)
 @click.option("--graph", "mode", flag_value="graph", help="Print a tree of groups and hosts.")
 @click.option("--host", "name", metavar="HOST", help="Print the variables of one host.")
 @click.option(
@@ -168,6 +171,7 @@ def _print_json(value: Any) -> None:
     metavar="FILE",
     help="Include the plays and roles of this playbook.",
 )
+@json_option
 @extra_vars_option
 @vault_options
 @common_options
@@ -183,6 +187,7 @@ def explain(
     vault_files: tuple[str, ...],
     vault_ids: tuple[str, ...],
     ask_vault_pass: bool,
+    as_json: bool = False,
 ) -> None:
     """Show where a host's variable comes from.
 
@@ -215,15 +220,33 @@ def explain(
             hint=did_you_mean(variable, names)
             or (None if playbook else "use -p FILE to include the plays and roles of a playbook"),
         )
+    if as_json:
+        print_json([_definition_as_json(variable, level) for level in definitions])
+    else:
+        _show_definitions(variable, definitions, merges=loaded_inventory.merges)
+
+
+def _definition_as_json(variable: str, level: Level) -> dict[str, Any]:
+    from provision.located import VaultText
+
+    label, layer = level
+    is_encrypted = isinstance(layer[variable], VaultText)
+    return {
+        "source": label,
+        "location": _location(layer, variable).strip(),
+        "value": None if is_encrypted else layer[variable],
+        "is_encrypted": is_encrypted,
+    }
+
+
+def _show_definitions(variable: str, definitions: Sequence[Level], *, merges: bool) -> None:
     for number, (label, layer) in enumerate(definitions, 1):
         click.echo(f"{number}. {click.style(label, fg='cyan')}{_location(layer, variable)}")
         text = _format(layer[variable])
         click.echo(f"   {text if number == len(definitions) else click.style(text, dim=True)}")
     if len(definitions) > 1:
         click.echo(f"\n{definitions[-1][0]} has the highest precedence.")
-        if loaded_inventory.merges and isinstance(
-            value := _merged_value(variable, definitions), Mapping
-        ):
+        if merges and isinstance(value := _merged_value(variable, definitions), Mapping):
             click.echo(f"With hash_behaviour = merge, the merged value is {_format(value)}")
 
 

@@ -2,44 +2,93 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
 import click
 
 from provision.cli.context import common_options, settings
+from provision.cli.json_output import json_option, print_json
 from provision.cli.output import steps, table
+
+_PLATFORM = "platform"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Row:
+    """A node, or the container of a scenario's platform. The fields are the keys of --json."""
+
+    cluster: str
+    is_current: bool
+    node: str
+    address: str
+    state: str
+    driver: str
+    roles: str
 
 
 @click.command("ls")
+@json_option
 @common_options
 @click.pass_context
-def command(ctx: click.Context, /) -> None:
+def command(ctx: click.Context, /, as_json: bool = False) -> None:
     """List clusters and their nodes.
 
     Commands without --cluster use the cluster that is marked with *.
     """
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.commands.status import node_rows
     from provision.cluster.project.workspace import workspaces
-    from provision.machines.docker import guests
-    from provision.machines.store import ClusterStore
 
     current = (settings(ctx).workspace, settings(ctx).cluster)
-    rows = []
+    rows: list[_Row] = []
     for folder in workspaces():
-        for name in ClusterStore.names(folder):
-            cluster = Cluster.open(folder, name)
-            is_current = (folder, name) == current
-            rows += [
-                (
-                    f"{name} *" if is_current else name,
-                    *(node.name, node.address, node.state, cluster.driver.name, node.roles),
-                )
-                for node in node_rows(cluster.as_machines())
-            ]
-        rows += [
-            (name, platform, "", "", "docker", "platform") for name, platform in guests.kept(folder)
-        ]
-    if not rows:
+        rows += _nodes(folder, current)
+        rows += _platforms(folder, current)
+
+    if as_json:
+        print_json([asdict(row) for row in rows])
+    elif rows:
+        table(("CLUSTER", "NODE", "ADDRESS", "STATE", "DRIVER", "ROLES"), list(map(_cells, rows)))
+    else:
         click.echo("there are no clusters")
         steps([("provision up", "create a cluster")])
-        return
-    table(("CLUSTER", "NODE", "ADDRESS", "STATE", "DRIVER", "ROLES"), rows)
+
+
+def _nodes(folder: Path, current: tuple[Path, str]) -> Iterator[_Row]:
+    from provision.cluster.cluster import Cluster
+    from provision.cluster.commands.status import node_rows
+    from provision.machines.store import ClusterStore
+
+    for name in ClusterStore.names(folder):
+        cluster = Cluster.open(folder, name)
+        for node in node_rows(cluster.as_machines()):
+            yield _Row(
+                cluster=name,
+                is_current=(folder, name) == current,
+                node=node.name,
+                address=node.address,
+                state=node.state,
+                driver=cluster.driver.name,
+                roles=node.roles,
+            )
+
+
+def _platforms(folder: Path, current: tuple[Path, str]) -> Iterator[_Row]:
+    from provision.machines.docker import guests
+
+    for name, platform in guests.kept(folder):
+        yield _Row(
+            cluster=name,
+            is_current=(folder, name) == current,
+            node=platform,
+            address="",
+            state="",
+            driver="docker",
+            roles=_PLATFORM,
+        )
+
+
+def _cells(row: _Row) -> tuple[str, ...]:
+    is_marked = row.is_current and row.roles != _PLATFORM
+    cluster = f"{row.cluster} *" if is_marked else row.cluster
+    return cluster, row.node, row.address, row.state, row.driver, row.roles

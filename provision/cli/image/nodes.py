@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from provision.cli.context import common_options
+from provision.cli.json_output import json_option, print_json
 from provision.cli.output import progress, steps, table
 from provision.cli.shape_options import DISK
 from provision.cli.variables import extra_vars_option, parse_extra_vars
@@ -22,12 +23,18 @@ release_option = click.option(
 
 
 @click.command("ls")
+@json_option
 @common_options
-def ls() -> None:
+def ls(as_json: bool = False) -> None:
     """List node images."""
     from provision.machines.baked_image import node_images
     from provision.machines.docker.engine import Engine
 
+    images = node_images(Engine())
+    if as_json:
+        keys = ("name", "id", "size", "created", "base", "machines")
+        print_json([{key: getattr(image, key) for key in keys} for image in images])
+        return
     table(
         ("IMAGE", "SIZE", "CREATED", "BASE", "MACHINES"),
         [
@@ -38,7 +45,7 @@ def ls() -> None:
                 image.base or ("Ubuntu packages" if _is_ubuntu(image.name) else "Debian packages"),
                 len(image.machines),
             )
-            for image in node_images(Engine())
+            for image in images
         ],
     )
 

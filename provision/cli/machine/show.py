@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from provision.cli.context import common_options, settings
+from provision.cli.json_output import json_option, print_json
 from provision.cli.machine import (
     find_machine,
     find_machines,
@@ -49,6 +50,7 @@ _COLUMNS = {
 )
 @click.option("-t", "--timeout", type=float, default=10, show_default=True, metavar="SECONDS",
               help="Time to wait for each machine to respond.")  # fmt: skip
+@json_option
 @common_options
 @click.pass_context
 def ls(
@@ -58,6 +60,7 @@ def ls(
     filters: tuple[str, ...],
     template: str | None,
     timeout: float,
+    as_json: bool = False,
 ) -> None:
     """List machines.
 
@@ -65,12 +68,19 @@ def ls(
     """
     from provision.cluster.commands.machine.view import rows
 
+    if as_json and (quiet or template is not None):
+        raise UsageError(
+            "--json cannot be combined with --quiet or --format", hint="use only one of them"
+        )
     machines = _matching_machines(ctx, filters)
     if quiet:
         for machine in machines:
             click.echo(machine.name)
         return
     details = rows(machines, timeout=timeout)
+    if as_json:
+        print_json([_as_json(row) for row in details])
+        return
     if template is not None:
         _print_with_template(details, template)
         return
@@ -78,6 +88,20 @@ def ls(
         tuple(_COLUMNS),
         [tuple(row.fields()[field] for field in _COLUMNS.values()) for row in details],
     )
+
+
+def _as_json(row: Row) -> dict[str, object]:
+    has_version = row.DockerVersion.startswith("v")  # The table otherwise says "Unknown" or "-".
+    return {
+        "name": row.Name,
+        "is_active": row.ActiveHost,
+        "driver": row.DriverName,
+        "state": row.State,
+        "url": row.URL,
+        "cluster": row.Cluster,
+        "docker": row.DockerVersion.removeprefix("v") if has_version else "",
+        "error": row.Error,
+    }
 
 
 def _matching_machines(ctx: click.Context, filters: Sequence[str]) -> list[ClusterMachine]:
