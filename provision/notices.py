@@ -63,6 +63,10 @@ class Notice(str):
         """Return a notice of the same severity, whose message has passed through a function."""
         return Notice(self.severity, rewrite(self.message))
 
+    def document(self) -> dict[str, str]:
+        """Return the fields as an object of a JSON report."""
+        return {"severity": self.severity.value, "message": self.message}
+
     def about(self, machine: str) -> Notice:
         """Return the notice with a machine's name before its message, unless that name is ""."""
         return Notice(self.severity, f"{machine}: {self.message}") if machine else self

@@ -9,11 +9,14 @@ docs/reference/python.md describes them.
 from provision.api.cluster import Cluster, PlayResult
 from provision.api.commands import CommandFailed
 from provision.api.lifecycle import create_cluster, open_cluster, throwaway_cluster
+from provision.notices import Notice, Severity
 
 __all__ = [
     "Cluster",
     "CommandFailed",
+    "Notice",
     "PlayResult",
+    "Severity",
     "create_cluster",
     "open_cluster",
     "throwaway_cluster",

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import os
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -18,8 +19,10 @@ from provision.cluster.commands.down import down
 from provision.cluster.executor.caller import Caller, calling
 from provision.cluster.executor.other_project import Named
 from provision.cluster.project.workspace import select_cluster, selected_cluster
-from provision.errors import UsageError
+from provision.errors import Location, UsageError
 from provision.machines.store import ClusterStore
+from provision.notices import Notice, Severity
+from provision.report.command_output import CommandOutput
 
 if TYPE_CHECKING:
     from fabric import Connection, ThreadingGroup
@@ -32,10 +35,12 @@ class PlayResult:
     Parameters:
         changed: the number of changed tasks by host. It is empty if nothing changed.
         output: everything that `provision play` printed.
+        notices: the warnings of the run.
     """
 
     changed: Mapping[str, int]
     output: str = field(repr=False)
+    notices: tuple[Notice, ...] = field(default=(), repr=False)
 
 
 class Cluster:
@@ -45,8 +50,9 @@ class Cluster:
     all methods raise UsageError.
     """
 
-    def __init__(self, store: ClusterStore) -> None:
+    def __init__(self, store: ClusterStore, notices: Iterable[Notice] = ()) -> None:
         self._root, self._name, self._identity = store.root, store.name, store.read_identity()
+        self._notices = list(notices)
 
     def __repr__(self) -> str:
         return f"<Cluster {self._name}>"
@@ -71,6 +77,11 @@ class Cluster:
         """Return the names of the existing machines of a rehearsal that are no nodes."""
         return list(self._open().plain_endpoints)
 
+    @property
+    def notices(self) -> list[Notice]:
+        """Return the warnings and notes of the creation and of this object's calls, each once."""
+        return list(dict.fromkeys(self._notices))
+
     def bootstrap(self) -> None:
         """Form the swarm and Consul, and wait until they work. This is idempotent.
 
@@ -78,7 +89,8 @@ class Cluster:
             ProvisionError: a node does not answer, a playbook failed, or a check did not pass.
         """
         self._open()
-        bootstrap(self._root, self._name)
+        with self._output() as output:
+            bootstrap(self._root, self._name, output=output)
 
     def play(
         self,
@@ -110,13 +122,16 @@ class Cluster:
                 *(() if limit is None else ("--limit", _pattern(limit))),
                 *(("--check",) if check else ()),
             ]
-            output = run_command(
-                store, "play", *options, "--", arguments.path("playbook", playbook)
-            )
-            events = map(json.loads, events_file.read_bytes().splitlines())
-            recap = [event["recap"] for event in events if "recap" in event][-1]
+            path = arguments.path("playbook", playbook)
+            try:
+                output = run_command(store, "play", *options, "--", path)
+            finally:
+                events = _read_events(events_file)
+                notices = tuple(_warning(event) for event in events if event["event"] == "Warned")
+                self._notices += notices
+        recap = [event["recap"] for event in events if "recap" in event][-1]
         changed = {host: tally["changed"] for host, tally in recap.items() if tally["changed"]}
-        return PlayResult(changed=changed, output=output)
+        return PlayResult(changed=changed, output=output, notices=notices)
 
     def verify(self, *paths: str | os.PathLike[str], keyword: str | None = None) -> None:
         """Check the cluster, as `provision verify` does.
@@ -130,7 +145,13 @@ class Cluster:
         """
         options = ("-k", arguments.text("keyword", keyword)) if keyword else ()
         files = [arguments.path("a path", path) for path in paths]
-        run_command(self._open().store, "verify", *options, "--", *files)
+        store = self._open().store
+        with tempfile.TemporaryDirectory(prefix="provision-") as folder:
+            report = Path(folder, "report.json")
+            try:
+                run_command(store, "verify", *options, "--json", str(report), "--", *files)
+            finally:
+                self._notices += _read_notices(report)
 
     def connection(self, node: str | int) -> Connection:
         """Return Fabric's connection to a node or a plain machine, given its name or number.
@@ -170,10 +191,19 @@ class Cluster:
         if not store.directory.exists():
             return
         self._refuse_successor(store)
-        with calling(Caller(Named(store))):
-            down(store.root, store.name, progress=lambda machine, line: None)
+        with calling(Caller(Named(store))), self._output() as output:
+            down(store.root, store.name, progress=output.progress)
         if selected_cluster() == store.name:
             select_cluster(None)
+
+    @contextmanager
+    def _output(self) -> Iterator[CommandOutput]:
+        """Yield an output that shows nothing, and keep its notices even if the block fails."""
+        output = CommandOutput()
+        try:
+            yield output
+        finally:
+            self._notices += output.notices
 
     def _open(self) -> StoredCluster:
         cluster = StoredCluster.open(self._root, self._name)
@@ -204,6 +234,29 @@ def as_json(variables: Mapping[str, Any] | None) -> str:
             f"the variables cannot be converted to JSON: {error}",
             hint="use only text, paths, numbers, booleans, None, lists and dictionaries",
         ) from None
+
+
+def _read_events(file: Path) -> list[dict[str, Any]]:
+    """Return the events of `play --json`. A run that failed may leave no file, or half a line."""
+    if not file.exists():
+        return []
+    *whole_lines, _ = file.read_bytes().split(b"\n")
+    return [json.loads(line) for line in whole_lines]
+
+
+def _warning(event: Mapping[str, Any]) -> Notice:
+    if not event["location"]:
+        return Notice.warning(event["message"])
+    return Notice.warning(f"{Location(**event['location'])}: {event['message']}")
+
+
+def _read_notices(report: Path) -> list[Notice]:
+    """Return the notices of `verify --json`. A run that failed may leave no whole report."""
+    try:
+        entries = json.loads(report.read_bytes())["notices"]
+    except (FileNotFoundError, ValueError):
+        return []
+    return [Notice(Severity(entry["severity"]), entry["message"]) for entry in entries]
 
 
 def _pattern(limit: str) -> str:

@@ -22,6 +22,7 @@ from provision.errors import UsageError
 from provision.machines.driver import ClusterSpec
 from provision.machines.registry import get_driver
 from provision.machines.store import ClusterStore
+from provision.report.command_output import CommandOutput
 
 
 def open_cluster(name: str) -> Cluster:
@@ -145,13 +146,22 @@ def _refuse_machines(store: ClusterStore) -> None:
 def _create(
     store: ClusterStore, request: ClusterRequest, driver: str | None, project: ProjectFile
 ) -> Cluster:
+    output = CommandOutput()
     try:
         options = project.driver_options
         driver = arguments.text("driver", driver) if driver else None
-        up(store.root, store.name, request, driver=driver, driver_options=options, project=project)
+        up(
+            store.root,
+            store.name,
+            request,
+            driver=driver,
+            driver_options=options,
+            project=project,
+            output=output,
+        )
     except BaseException:
         with suppress(UsageError), store.lock():
             if not store.state_file.exists():  # Nothing was created, so the name is free again.
                 store.remove()
         raise
-    return Cluster(store)
+    return Cluster(store, output.notices)

@@ -16,6 +16,7 @@ import click
 from provision.cli.command_passwords import CommandPasswords
 from provision.cli.password_options import password_options
 from provision.errors import ProvisionError
+from provision.notices import Notice
 from provision.terminal import clean
 
 if TYPE_CHECKING:
@@ -75,6 +76,7 @@ class Settings:
     yes: bool = field(default=False, kw_only=True)
     delete_volumes: bool = field(default=False, kw_only=True)
     _warnings: set[str] = field(default_factory=set, init=False)
+    _notices: list[Notice] = field(default_factory=list, init=False)
 
     @property
     def cluster(self) -> str:
@@ -120,7 +122,9 @@ class Settings:
 
         file = read_project_file(Path.cwd())
         for warning in file.warnings:
-            click.echo(f"warning: {clean(warning)}", err=True)
+            notice = Notice.warning(clean(warning))
+            self._keep(notice)
+            click.echo(notice, err=True)
         return file
 
     @cached_property
@@ -147,7 +151,19 @@ class Settings:
         """Print a warning once. Shell completion prints none."""
         if text not in self._warnings and click.get_current_context(silent=True):
             self._warnings.add(text)
-            click.secho(clean(f"warning: {text}"), fg="yellow", err=True)
+            notice = Notice.warning(clean(text))
+            self._keep(notice)
+            click.secho(notice, fg="yellow", err=True)
+
+    def record_in(self, record: CommandRecord) -> None:
+        """Record the command for a report, beginning with the warnings that it has printed."""
+        self.record = record
+        record.notices += self._notices
+
+    def _keep(self, notice: Notice) -> None:
+        self._notices.append(notice)
+        if self.record:
+            self.record.notices.append(notice)
 
     def with_cluster(self, text: str) -> str:
         """Add --cluster to the ``provision`` commands in a text, if the user named a cluster."""

@@ -37,7 +37,7 @@ def html_option(function: F) -> F:
 
         ctx = click.get_current_context()
         with report.html(html, ctx.command_path) as record:
-            settings(ctx).record = record
+            settings(ctx).record_in(record)
             with _record_result(record, settings(ctx)):
                 result = function(*args, **options)
                 record.exit_code = int(result or 0)

@@ -14,6 +14,7 @@ from provision.cli.output import fitted, heading, node_table, paragraph, steps
 from provision.cli.shape_options import pairs, request_from, shape_options, up_command
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.cluster.model.changes import Kind, Verb
+from provision.notices import Notice, as_notice
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
@@ -125,14 +126,21 @@ def command(
         if commands := _next_steps(result, options):
             steps(commands)
     for server, error in result.failures.items():
-        warning = fitted(f"warning: `up` would refuse {server}: {error.render()}")
-        settings(ctx).warn(warning.removeprefix("warning: "))
+        warning = _fitted_warning(f"`up` would refuse {server}: {error.render()}")
+        settings(ctx).warn(warning.message)
     return 3 if exit_on_change and result.changes else 0
 
 
+def _fitted_warning(message: str) -> Notice:
+    """Return a warning that is wrapped for the terminal, where its severity takes up room too."""
+    lines = fitted(Notice.warning(message))
+    return as_notice(lines) or Notice.warning(lines)
+
+
 def _show_waits(machine: str, line: str) -> None:
-    if line.startswith("note: waiting"):
-        click.echo(clean(f"note: {machine}: {line.removeprefix('note: ')}"), err=True)
+    notice = as_notice(line)
+    if notice and not notice.is_warning and notice.message.startswith("waiting"):
+        click.echo(clean(Notice.note(f"{machine}: {notice.message}")), err=True)
 
 
 def _next_steps(plan: UpPlan, options: Mapping[str, Any]) -> list[tuple[str, str]]:
@@ -179,8 +187,8 @@ def show_whole(name: str, plan: UpPlan) -> None:
         paragraph(str(effect))
     if plan.old and any((c.verb, c.program) == ("restart", "docker") for c in plan.changes):
         paragraph(RESTART_NOTE)
-    notes = (f"note: {text}" for text in plan.notes)
-    for line in (*plan.addresses, *notes, *(f"warning: {text}" for text in plan.warnings)):
+    notes = (Notice.note(text) for text in plan.notes)
+    for line in (*plan.addresses, *notes, *(Notice.warning(text) for text in plan.warnings)):
         paragraph(clean(str(line)))
 
 

@@ -259,10 +259,11 @@ def command(
         if inventory.rehearsal and not common.subscribers:  # A test gives the hints in its verdict.
             stack.enter_context(rehearsal_logins(inventory.rehearsal, playbooks, options))
             subscribers.append(stack.enter_context(rehearsal_hints(inventory.rehearsal)))
-        for reporter, file in _reporters(junit, json_lines):
-            subscribers.append(stack.enter_context(reporter(file)))
+        reports = [stack.enter_context(kind(file)) for kind, file in _reporters(junit, json_lines)]
         if common.record is not None:
-            subscribers.append(common.record)
+            reports.append(common.record)
+        _report_warnings(reader.inventory_warnings, reports)
+        subscribers += reports
         if profile is not None:
             profiler = report.profile(Path(profile) if profile else None)
             subscribers.append(stack.enter_context(profiler))
@@ -443,6 +444,15 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
 
 def _split(values: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(tag.strip() for value in values for tag in value.split(",") if tag.strip())
+
+
+def _report_warnings(warnings: Sequence[str], reports: Sequence[Subscriber]) -> None:
+    """Add warnings that have been printed already to the reports."""
+    from provision.runner.events import Warned
+
+    for text in warnings:
+        for report in reports:
+            report(Warned(message=text))
 
 
 def _reporters(junit: Path | None, json_lines: Path | None) -> list[Any]:

@@ -37,6 +37,7 @@ class PlaybookReader:
 
     Attributes:
         deferred: mistakes in tasks that may not run. Empty if ``strict`` is set.
+        inventory_warnings: the warnings about the inventory that have been printed.
 
     Raises:
         PlaybookError: the first playbook is not valid YAML. The error also contains the mistakes in
@@ -52,6 +53,7 @@ class PlaybookReader:
         strict: bool = False,
     ) -> None:
         self.deferred: list[PlaybookError] = []
+        self.inventory_warnings: list[str] = []
         self._strict = strict
         self._variables = dict(extra_vars)
         self._has_fixed_groups = "groups" in extra_vars
@@ -80,6 +82,8 @@ class PlaybookReader:
         self._variables["groups"] = inventory.groups_map()
         for warning in inventory.warnings:
             click.echo(f"[WARNING]: {warning}", err=True)
+            if warning not in self.inventory_warnings:
+                self.inventory_warnings.append(warning)
         return inventory
 
     def playbooks(self) -> list[Playbook]:

@@ -14,6 +14,7 @@ from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.output import heading, node_table, paragraph, steps, table
+from provision.notices import Notice
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
@@ -107,7 +108,7 @@ def _show(status: Status, options: Settings) -> None:
         paragraph(options.with_cluster(line))
     unfinished = () if status.at_work else status.unfinished
     for warning in (*status.warnings, *map(str, unfinished)):
-        paragraph(click.style(clean(f"warning: {options.with_cluster(warning)}"), fg="yellow"))
+        paragraph(click.style(clean(Notice.warning(options.with_cluster(warning))), fg="yellow"))
     if status.at_work:
         paragraph(f"{status.at_work} is at work on the cluster")
         steps([("provision status", "look again when it has finished")])

@@ -105,6 +105,7 @@ def command(
         from provision.report.record import CheckRecord
         from provision.testing.verdict import OwnTestRecord
 
+        common.record.notices += verdict.notices
         own_results = set(verdict.own_results)
         for result in verdict.results:
             kind = OwnTestRecord if result in own_results else CheckRecord

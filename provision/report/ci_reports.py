@@ -12,6 +12,7 @@ from pathlib import PurePath
 from xml.etree import ElementTree as ET
 
 from provision.errors import Location, ProvisionError
+from provision.notices import Severity
 from provision.report.record import Outcome, PlayRecord, Recorder, TaskRecord
 from provision.report.results import failure_message
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
@@ -23,6 +24,8 @@ _FORBIDDEN_IN_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0
 
 def junit_xml(recorder: Recorder) -> str:
     """Return a run as JUnit XML, with a suite per play and a case per host and task.
+
+    The warnings of a play are properties of its suite.
 
     Format: https://github.com/testmoapp/junitxml
     """
@@ -50,6 +53,10 @@ def _suite(play: PlayRecord) -> ET.Element:
     for name, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         suite.set(name, str(sum(case.find(tag) is not None for case in cases)))
     suite.set("time", f"{sum(float(case.get('time', '0')) for case in cases):.3f}")
+    if play.warnings:
+        properties = ET.SubElement(suite, "properties")
+        for warning in play.warnings:
+            ET.SubElement(properties, "property", name=Severity.WARNING.value, value=_text(warning))
     suite.extend(cases)
     return suite
 

@@ -13,8 +13,8 @@ from provision.notices import Notice, as_notice
 from provision.report.console import PlainScreen, Screen, terminal_abilities
 from provision.report.narration import Display, Line, Narrator
 from provision.report.progress import TEXT_WIDTH, PhaseRow, Progress, UnderWay
-from provision.report.record import CommandRecord, Recorder
-from provision.report.results import failure_message, message
+from provision.report.record import CommandRecord, Recorder, notice_of
+from provision.report.results import failure_message
 from provision.report.text import seconds
 from provision.runner import events
 from provision.runner.events import Event, Status, Subscriber
@@ -38,6 +38,7 @@ class CommandOutput:
 
     Attributes:
         with_cluster: adds --cluster to the commands in a warning.
+        notices: the warnings and notes so far, including those of playbooks.
     """
 
     def __init__(
@@ -48,6 +49,7 @@ class CommandOutput:
     ) -> None:
         self.verbosity = verbosity
         self.with_cluster: Callable[[str], str] = str
+        self.notices: list[Notice] = []
         self._subscribers = subscribers
         self._record = record
         self._screen: Screen | None = None
@@ -79,7 +81,15 @@ class CommandOutput:
         if notice is None:
             self._write([_progress_line(machine, line)])
         else:
-            self._write([_notice_line(self.completed(machine, notice))])
+            notice = self.completed(machine, notice)
+            self.keep(notice)
+            self._write([_notice_line(notice)])
+
+    def keep(self, notice: Notice) -> None:
+        """Keep a notice for the command's report and result, also if there is no screen."""
+        self.notices.append(notice)
+        if self._record:
+            self._record.notices.append(notice)
 
     def completed(self, machine: str, notice: Notice) -> Notice:
         """Return a notice as it is shown: with its machine, and with --cluster in a warning."""
@@ -107,7 +117,9 @@ class CommandOutput:
                 self._end_play(failed=event.exit_code != 0)
 
     def publish(self, event: Event) -> None:
-        """Pass an event on to the subscribers."""
+        """Pass an event on to the subscribers, and keep its warning or note."""
+        if notice := notice_of(event):
+            self.keep(notice)
         for subscriber in self._subscribers:
             subscriber(event)
 
@@ -185,7 +197,7 @@ class PhaseOutput:
         display = Display(result_format="yaml", ok_hosts=output.verbosity > 0)
         self._narrator = Narrator(_RESULT_VERBOSITY.get(output.verbosity, 3), display)
         self._failed_items: dict[tuple[int, str], list[events.ItemFinished]] = {}
-        self._notes: set[str] = set()
+        self._notes: set[Notice] = set()
         self._held_notes: list[tuple[str, Notice]] = []
         self._failures: set[tuple[int, str]] = set()
         self._tasks: dict[int, str] = {}
@@ -204,8 +216,7 @@ class PhaseOutput:
         """Show progress. ``machine`` is "" if it concerns the whole cluster."""
         if notice := as_notice(line):
             notice = self._output.completed(machine, notice)
-            if self._recorder and notice.is_warning:
-                self._recorder(events.Warned(message=notice.message))
+            self._output.keep(notice)
             self.write([_notice_line(notice)])
         elif self._output.verbosity:
             self.write([_progress_line(machine, line)])
@@ -301,10 +312,10 @@ class PhaseOutput:
                 if failed and not (event.ignored or event.rescued or self._is_repeated(event)):
                     for failure in (*items, event):
                         yield from self._narrator.tell(failure)
-                note = message(event.result) if event.result.get(events.ALWAYS_SHOWN) else ""
+                note = notice_of(event)
                 if note and note not in self._notes:
                     self._notes.add(note)
-                    self._held_notes.append((event.host, _debug_notice(note)))
+                    self._held_notes.append((event.host, note))
                     if not self._has_many_hosts:
                         yield from self._release_notes()
 
@@ -360,12 +371,6 @@ def command_output(
             )
         )
     return output
-
-
-def _debug_notice(text: str) -> Notice:
-    """Return the message of a ``debug`` task as a note, unless it calls itself a warning."""
-    notice = as_notice(text)
-    return notice if notice and notice.is_warning else Notice.note(text)
 
 
 def _notice_line(notice: Notice) -> Line:

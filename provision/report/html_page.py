@@ -160,7 +160,8 @@ def page(record: CommandRecord) -> str:
             - first_start,
             plays=plays,
             areas=_areas(record.checks),
-            warnings=dict.fromkeys(text for run in record.runs for text in run.warnings),
+            warnings=_warnings(record),
+            notes=dict.fromkeys(note.message for note in record.notices if not note.is_warning),
             # Both are files of this package and contain nothing that needs escaping.
             script=Markup(script),  # nosec B704
             style=Markup(style),  # nosec B704
@@ -202,6 +203,13 @@ def _diff_class(line: str) -> str:
     if line.startswith(("--- before", "+++ after", "@@")):
         return "place"
     return {"+": "added", "-": "removed"}.get(line[:1], "")
+
+
+def _warnings(record: CommandRecord) -> list[str]:
+    """Return each warning of the command and of its playbooks once."""
+    of_command = [notice.message for notice in record.notices if notice.is_warning]
+    of_playbooks = [text for run in record.runs for text in run.warnings]
+    return list(dict.fromkeys(of_command + of_playbooks))
 
 
 def _verdict(record: CommandRecord) -> tuple[str, str]:

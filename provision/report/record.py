@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol
 
+from provision.notices import Notice, as_notice
 from provision.report.results import details, failure_message, message
 from provision.report.text import diff_lines
 from provision.runner import events
@@ -60,6 +61,7 @@ class PlayRecord:
     name: str
     began: float
     tasks: dict[int, TaskRecord] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
 
 
 class Recorder:
@@ -81,7 +83,8 @@ class Recorder:
             case events.PlaybookStarted():
                 self.playbooks.append(event.path)
             case events.PlayStarted():
-                self.plays.append(PlayRecord(event.name, event.at))
+                early_warnings = [] if self.plays else list(self.warnings)
+                self.plays.append(PlayRecord(event.name, event.at, warnings=early_warnings))
             case events.TaskStarted():
                 self._play(event.at).tasks.setdefault(
                     event.task_id,
@@ -98,8 +101,9 @@ class Recorder:
                 if task is not None:
                     task.outcomes.append(_outcome(event))
             case events.Warned():
-                prefix = f"{event.location}: " if event.location else ""
-                self.warnings.append(prefix + event.message)
+                self.warnings.append(_warning_text(event))
+                if self.plays:
+                    self.plays[-1].warnings.append(_warning_text(event))
             case events.RunFinished():
                 self.finished = event
 
@@ -111,6 +115,26 @@ class Recorder:
     @property
     def recap(self) -> Mapping[str, Tally]:
         return self.finished.recap if self.finished else {}
+
+
+def notice_of(event: Event) -> Notice | None:
+    """Return the warning or note in an event of a playbook that a command runs.
+
+    The message of a ``debug`` task is a note, unless it calls itself a warning.
+    """
+    if isinstance(event, events.Warned):
+        return Notice.warning(_warning_text(event))
+    if not isinstance(event, events.HostFinished) or not event.result.get(events.ALWAYS_SHOWN):
+        return None
+    text = message(event.result)
+    if not text:
+        return None
+    notice = as_notice(text)
+    return notice if notice and notice.is_warning else Notice.note(text)
+
+
+def _warning_text(event: events.Warned) -> str:
+    return f"{event.location}: {event.message}" if event.location else event.message
 
 
 def _outcome(event: events.HostFinished) -> Outcome:
@@ -249,6 +273,7 @@ class CommandRecord:
         title: the command, such as ``provision play site.yml``.
         exit_code: None while the command runs, or if it was interrupted.
         error: why the command failed, with a hint, or "" if a task or a check already shows it.
+        notices: the command's warnings and notes. Those of `provision play` are in ``runs``.
     """
 
     def __init__(self, title: str = "") -> None:
@@ -258,6 +283,7 @@ class CommandRecord:
         self.ended = 0.0
         self.exit_code: int | None = None
         self.error = ""
+        self.notices: list[Notice] = []
         self.phases: list[ShownPhase] = []
         self.runs: list[Recorder] = []
         self.checks: list[CheckRecord] = []

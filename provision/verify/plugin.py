@@ -118,6 +118,7 @@ class VerifyPlugin:
         interrupted: whether Ctrl-C was pressed.
         not_found: the ``FILE::TEST`` arguments that name no test.
         skipped_files: the files and folders that are skipped as a whole, with their results.
+        notices: the warnings about test files.
     """
 
     def __init__(
@@ -151,7 +152,7 @@ class VerifyPlugin:
         self._own_files: set[str] = set()
         self._pending: CheckResult | None = None
         self._is_pending_own = False
-        self._warnings: list[str] = []
+        self.notices: list[Notice] = []
 
     def _hosts_of(self, view: ClusterView) -> dict[str, NodeHost]:
         ssh_config, variables = self._plan.ssh_config, self._inventory.variables
@@ -206,14 +207,14 @@ class VerifyPlugin:
 
     def _warn(self, node: pytest.Item | pytest.Collector, text: str) -> None:
         """Warn once about a file, after the collection or in pytest's own summary."""
-        line = clean(Notice.warning(f"{shown_path(node.path)}: {text}"))
-        if line not in self._warnings:
-            self._warnings.append(line)
+        warning = Notice.warning(clean(f"{shown_path(node.path)}: {text}"))
+        if warning not in self.notices:
+            self.notices.append(warning)
             if node.config.pluginmanager.has_plugin("warnings"):
                 node.warn(pytest.PytestWarning(text))
 
     def pytest_collection_finish(self) -> None:
-        sys.stderr.writelines(f"{warning}\n" for warning in self._warnings)
+        sys.stderr.writelines(f"{warning}\n" for warning in self.notices)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None, Any, Any]:

@@ -39,6 +39,7 @@ class ProjectTests:
     Attributes:
         configuration: the project's settings.
         imports: a second plugin that the run needs.
+        notices: the warnings and notes about the project's files.
     """
 
     def __init__(self, paths: Sequence[Path | str]) -> None:
@@ -46,13 +47,11 @@ class ProjectTests:
         self.configuration = configuration = find_configuration(self._paths)
         self.imports = ProjectImports(configuration, self._paths)
         self._source = shown_path(configuration.file or ".")
-        self._messages: list[str] = []
+        self.notices: list[Notice] = []
         self._with_tests: set[Path] = set()
         self._skipped: set[Path] = set()
         if configuration.problem:
-            self._messages.append(
-                Notice.warning(f"ignoring {self._source}: {configuration.problem}")
-            )
+            self.notices.append(Notice.warning(f"ignoring {self._source}: {configuration.problem}"))
         self._named = [str(path).partition("::")[2] for path in paths]
         left_out = {path: configuration.left_out(path) for path in self._paths}
         if emptied := [p for p in self._paths if left_out[p] and not configuration.files_in(p)]:
@@ -75,7 +74,7 @@ class ProjectTests:
         return {*files, *self._paths}
 
     def _note(self, tests: str) -> None:
-        self._messages.append(Notice.note(f"{self._source} leaves out {tests}"))
+        self.notices.append(Notice.note(f"{self._source} leaves out {tests}"))
 
     def pytest_sessionstart(self, session: pytest.Session) -> None:
         keep_tests(session, self.imports.plugins, self._usual_files, self._always_runs)
@@ -115,7 +114,7 @@ class ProjectTests:
         result = yield
         if dropped := {*named} - {*items}:
             checks = grouping.names(sorted(item.name for item in dropped))
-            self._messages.append(Notice.note(f"a conftest.py leaves out the built-in {checks}"))
+            self.notices.append(Notice.note(f"a conftest.py leaves out the built-in {checks}"))
         tests = self._tests_to_run(session, [item for item in items if item.path.parent != SUITE])
         self._with_tests.update(item.path for item in tests)
         items[:] = [*(item for item in builtin if item not in dropped), *tests]
@@ -151,7 +150,7 @@ class ProjectTests:
         try:
             matching = set(_selected_by_pytest(session, items))
         except pytest.UsageError as error:
-            self._messages.append(Notice.warning(f"ignoring -k and -m in {self._source}: {error}"))
+            self.notices.append(Notice.warning(f"ignoring -k and -m in {self._source}: {error}"))
             matching = set(items)
         finally:
             options.keyword, options.markexpr = given
@@ -172,9 +171,9 @@ class ProjectTests:
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         for name, reason in self.imports.failed_plugins.items():
-            self._messages.append(Notice.warning(f"ignoring -p {name} in {self._source}: {reason}"))
+            self.notices.append(Notice.warning(f"ignoring -p {name} in {self._source}: {reason}"))
         if conftest := self.imports.failed_conftest:
-            self._messages.append(
+            self.notices.append(
                 Notice.warning(f"ignoring {shown_path(conftest)}: its import fails")
             )
         has_results = bool(session.items or self._skipped)  # Otherwise, an error follows.
@@ -182,10 +181,10 @@ class ProjectTests:
             patterns = " or ".join(self.configuration.get("python_files"))
             for path in filter(self._is_empty, dict.fromkeys(self._paths)):
                 hint = f"; test files are named {patterns}" if path.is_dir() else ""
-                self._messages.append(
+                self.notices.append(
                     Notice.warning(f"there are no tests in {shown_path(path)}{hint}")
                 )
-        sys.stderr.writelines(clean(f"{message}\n") for message in self._messages)
+        sys.stderr.writelines(clean(f"{notice}\n") for notice in self.notices)
         # Fixtures find the project's files through `rootpath`, which has no setter. --rootdir
         # would also change the names of the tests in JUnit reports.
         session.config._rootpath = self.configuration.root

@@ -13,6 +13,8 @@ import pytest
 
 from provision.access.view import ClusterView, Finding
 from provision.errors import UsageError
+from provision.notices import Notice
+from provision.terminal import clean
 from provision.verify import plugin as fixtures
 from provision.verify import remedies
 from provision.verify.deprecated import Plan, proof
@@ -45,12 +47,37 @@ PYTEST_OPTIONS = (
 class Verdict:
     """The results of all checks. ``exit_code`` is 0 if none failed, else 2.
 
-    ``own_results`` are those among them that belong to the project's tests.
+    ``own_results`` are those among them that belong to the project's tests. ``notices`` are
+    the warnings and notes about those tests.
     """
 
     exit_code: int
     results: Sequence[CheckResult]
     own_results: Sequence[CheckResult] = ()
+    notices: Sequence[Notice] = ()
+
+
+class _Notices:
+    """Collects the warnings and notes of a run, and adds them to pytest's JUnit report.
+
+    Attributes:
+        sources: the lists to which other plugins add their notices.
+    """
+
+    def __init__(self, *sources: Sequence[Notice]) -> None:
+        self.sources = list(sources)
+
+    @property
+    def notices(self) -> list[Notice]:
+        return [notice.rewritten(clean) for source in self.sources for notice in source]
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        # pytest offers its writer only to fixtures, and none runs if all files are skipped.
+        for plugin in session.config.pluginmanager.get_plugins():
+            if add_property := getattr(plugin, "add_global_property", None):
+                for notice in self.notices:
+                    add_property(notice.severity.value, notice.message)
 
 
 def verify(
@@ -108,9 +135,11 @@ def verify(
         hosts=hosts,
     )
     stops = Stops()
-    plugins = [plugin, stops, fixtures]
+    collected = _Notices(plugin.notices)
+    plugins = [plugin, stops, fixtures, collected]
     if paths:
         project = ProjectTests(paths)
+        collected.sources.append(project.notices)
         arguments += project.arguments()
         # In this order, `plugin` wraps the hooks of `project`, and `stops` those of the imports.
         plugins = [project, *plugins, project.imports]
@@ -146,8 +175,8 @@ def verify(
     if code == pytest.ExitCode.USAGE_ERROR:
         raise _refusal(keyword, paths)
     if json_report is not None:
-        _write_json(json_report, cluster, plugin.results)
-    return Verdict(_EXIT_CODES.get(code, 1), plugin.results, plugin.own_results)
+        _write_json(json_report, cluster, plugin.results, collected.notices)
+    return Verdict(_EXIT_CODES.get(code, 1), plugin.results, plugin.own_results, collected.notices)
 
 
 _EXIT_CODES: dict[int, int] = {
@@ -238,7 +267,9 @@ def _require_writable(file: Path) -> None:
         raise UsageError(f"cannot write {file}: permission denied", hint=hint)
 
 
-def _write_json(file: Path, cluster: str, results: Sequence[CheckResult]) -> None:
+def _write_json(
+    file: Path, cluster: str, results: Sequence[CheckResult], notices: Sequence[Notice]
+) -> None:
     outcomes = [result.outcome for result in results]
     document = {
         "cluster": cluster,
@@ -247,5 +278,6 @@ def _write_json(file: Path, cluster: str, results: Sequence[CheckResult]) -> Non
         "checks": [asdict(result) for result in results],
         "findings": [remedies.document(cluster, *entry) for entry in findings_of(results)],
         "proofs": [proof(result) for result in results],
+        "notices": [notice.document() for notice in notices],
     }
     file.write_text(json.dumps(document, indent=2) + "\n", encoding="utf-8")

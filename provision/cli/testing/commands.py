@@ -34,7 +34,8 @@ class ClusterCommands:
         return ClusterStore(self.common.workspace, self.common.cluster)
 
     def record_in(self, record: CommandRecord) -> None:
-        self.common.record, record.cluster = record, self.common.cluster
+        self.common.record_in(record)
+        record.cluster = self.common.cluster
 
     def ansible_config(self) -> AnsibleSettings:
         return read_settings(os.environ, warn=False)

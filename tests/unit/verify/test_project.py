@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import subprocess
 import sys
@@ -233,3 +234,17 @@ def test_discovery_finds_tests_that_are_hidden_from_plain_pytest() -> None:
     write({"pytest.ini": "[pytest]\naddopts = --ignore=tests/nodes"})
     write({"tests/nodes/test_web.py": ON_NODES, "tests/test_app.py": PASSING})
     assert find_tests(Path("site.yml"), ()) == [Path("tests/nodes/test_web.py")]
+
+
+def test_warnings_reach_the_verdict_and_the_reports() -> None:
+    skipped = "import pytest\npytest.skip('later', allow_module_level=True)\n"
+    write({"tests/test_a.py": PASSING, "tests/test_b.py": skipped, "empty/notes.txt": ""})
+    verdict = run("tests", "empty", junit=Path("j.xml"), json_report=Path("j.json"))
+
+    messages = [notice.message for notice in verdict.notices]
+    assert messages[0] == "tests/test_b.py: skipped: later"
+    assert messages[1].startswith("there are no tests in empty")
+    in_json = json.loads(Path("j.json").read_text())["notices"]
+    assert in_json == [{"severity": "warning", "message": message} for message in messages]
+    in_junit = [entry.attrib for entry in ET.parse("j.xml").iter("property")]
+    assert in_junit == [{"name": "warning", "value": message} for message in messages]

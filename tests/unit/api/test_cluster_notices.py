@@ -1,0 +1,63 @@
+"""The API prints nothing, so a program gets warnings and notes as data."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from provision import api
+from provision.machines.driver import Endpoint
+from tests.unit.cluster.static_cluster import static_cluster
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("PROVISION_DIR", str(tmp_path))
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/no-engine")
+    static_cluster(tmp_path, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)})
+    return api.open_cluster("lab")
+
+
+def test_a_play_returns_its_warnings(cluster, tmp_path):
+    playbook = tmp_path / "site.yml"
+    playbook.write_text(
+        "- hosts: all\n  gather_facts: false\n  tasks:\n    - ping: {wrong: 1}\n      when: false\n"
+    )
+    [notice] = cluster.play(playbook).notices
+    assert notice.severity is api.Severity.WARNING
+    assert notice.message.startswith(f"{playbook}:4")
+    assert cluster.notices == [notice]
+
+
+def test_a_play_that_never_starts_raises_its_own_error(cluster, tmp_path):
+    with pytest.raises(api.CommandFailed):
+        cluster.play(tmp_path / "missing.yml")
+
+
+def test_the_notices_of_a_failed_bootstrap_are_kept(cluster, monkeypatch):
+    def bootstrap(*arguments, output):
+        output.progress("lab-node-1", api.Notice.warning("slow disk"))
+        raise TimeoutError
+
+    monkeypatch.setattr("provision.api.cluster.bootstrap", bootstrap)
+    with pytest.raises(TimeoutError):
+        cluster.bootstrap()
+    assert [notice.message for notice in cluster.notices] == ["lab-node-1: slow disk"]
+
+
+def test_the_notices_of_the_creation_are_kept(cluster, monkeypatch):
+    def up(*arguments, output, **options):
+        output.progress("", api.Notice.note("emulated"))
+
+    monkeypatch.setattr("provision.api.lifecycle.up", up)
+    assert api.create_cluster("new").notices == ["note: emulated"]
+
+
+def test_the_notices_of_the_checks_are_kept(cluster, monkeypatch):
+    def run_command(store, *arguments):
+        report = Path(arguments[arguments.index("--json") + 1])
+        report.write_text(json.dumps({"notices": [api.Notice.note("left out").document()]}))
+
+    monkeypatch.setattr("provision.api.cluster.run_command", run_command)
+    cluster.verify()
+    assert cluster.notices == ["note: left out"]

@@ -1,0 +1,83 @@
+"""Warnings and notes reach the reports with their severity."""
+
+import json
+import re
+import xml.etree.ElementTree as ET
+
+import click
+import pytest
+
+from provision.cli.app import run
+from provision.cli.context import Settings
+from provision.notices import Notice
+from provision.report.ci_reports import junit_document
+from provision.report.command_output import CommandOutput
+from provision.report.html_page import page
+from provision.report.record import CommandRecord, Recorder
+from provision.runner.events import ALWAYS_SHOWN, HostFinished, PlayStarted, Status, Warned
+
+
+def section(html, name):
+    text = re.search(f'<section id="{name}">(.*?)</section>', html, re.DOTALL)[1]
+    return re.findall('<li class="item">(.*?)</li>', text)
+
+
+def debug(text):
+    result = {"msg": text, ALWAYS_SHOWN: True}
+    return HostFinished(task_id=1, host="n1", status=Status.OK, result=result)
+
+
+@pytest.mark.parametrize("verbosity", [0, 1])
+def test_the_page_has_the_notices_of_a_command_and_its_playbooks(verbosity):
+    record = CommandRecord("provision up")
+    output = CommandOutput(verbosity, record=record)
+    output.progress("", Notice.warning("outside <b>"))
+    output.progress("n1", "note: of an earlier driver")
+    with output.phase("Install") as phase:
+        phase.progress("n1", "booting")
+        phase.progress("n1", Notice.warning("slow disk"))
+        phase(Warned(message="of the runner"))
+        phase(debug("warning: of a role"))
+        phase(debug("a remark"))
+
+    html = page(record)
+    warnings = ["outside &lt;b&gt;", "n1: slow disk", "of the runner", "of a role"]
+    assert section(html, "warnings") == warnings
+    assert section(html, "notes") == ["n1: of an earlier driver", "a remark"]
+    assert output.notices == record.notices
+
+
+def test_the_record_has_the_warnings_of_the_command_line():
+    common, record = Settings(), CommandRecord()
+    with click.Context(click.Command("up")):
+        common.warn("before")
+        common.record_in(record)
+        common.warn("after")
+    assert record.notices == ["warning: before", "warning: after"]
+
+
+def test_junit_has_each_warning_in_the_suite_of_its_play():
+    recorder = Recorder()
+    recorder(Warned(message="early"))
+    for name in ("one", "two", "three"):
+        recorder(PlayStarted(name=name, hosts=["n1"]))
+        if name == "two":
+            recorder(Warned(message="late\x00"))
+    properties = [
+        [(entry.get("name"), entry.get("value")) for entry in suite.iter("property")]
+        for suite in junit_document(recorder)
+    ]
+    assert properties == [[("warning", "early")], [("warning", "late\ufffd")], []]
+
+
+def test_a_warning_about_the_inventory_is_reported_and_printed_once(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "hosts").write_text("[web]\nweb\n")
+    (tmp_path / "site.yml").write_text("- hosts: all\n  gather_facts: false\n")
+    assert run(["play", "-i", "hosts", "site.yml", "--json=j", "--junit=x", "--html=h"]) == 0
+
+    events = map(json.loads, (tmp_path / "j").read_text().splitlines())
+    [warning] = [event["message"] for event in events if event["event"] == "Warned"]
+    assert capsys.readouterr().err.count(warning) == 1
+    assert ET.parse(tmp_path / "x").find(".//property").get("value") == warning
+    assert len(section((tmp_path / "h").read_text(encoding="utf-8"), "warnings")) == 1
