@@ -226,8 +226,8 @@ class ClusterSpec:
 Progress = Callable[[str, str], None]
 """Report progress, given a machine's name ("" for the whole cluster) and one short line.
 
-Any thread may call this function. Lines that start with ``warning: `` or ``note: `` stay visible;
-other lines appear only as progress updates.
+Any thread may call this function. A ``provision.api.Notice`` stays visible and reaches the reports,
+as does a line that starts with ``warning: `` or ``note: ``. Other lines appear only as progress.
 """
 
 
