@@ -107,7 +107,7 @@ def observe(operation: Operation, node: str | None) -> Snapshot:
     first_manager = operation.view.managers[0]
     host = cluster.node(node) if node else _saved_prometheus_node(cluster) or first_manager
     has_consul = cluster.has_consul
-    operation.require(consul.CHECKS[:1] if has_consul else swarm.CHECKS[:1])
+    operation.require([consul.leader if has_consul else swarm.active])
     monitored = replace(cluster, variables={**cluster.variables, "monitoring": True})
     survey = look(monitored, operation.sessions, parts=expected_restarts.PARTS)
     if any(answer.docker.get("conflicts") for answer in survey.nodes.values()):

@@ -31,7 +31,7 @@ from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import MachineState
 from provision.notices import Notice
 from provision.report.command_output import CommandOutput, PhaseOutput
-from provision.verify.checks import consul, consul_security, services, swarm
+from provision.verify.checks import consul_security, registered, services
 from provision.verify.checks.base import Check
 from provision.waiting import attempts
 
@@ -226,10 +226,10 @@ def _wait_until_healthy(
     if has_swarm:
         unlock_and_repair(operation)
         resume(operation)
-        wait([*swarm.CHECKS, pins.TASKS_ARE_CURRENT])
+        wait([*registered.for_swarm(), pins.TASKS_ARE_CURRENT])
     if has_consul:
         _start_consul(operation, members)
-        wait(consul.checks(cluster.consul))
+        wait(registered.for_consul(cluster.consul))
     if has_swarm:
         late_lock.take()  # Stopped managers could not store it, and services change from here on.
         overlay_repair.repair_networks(operation)

@@ -42,24 +42,20 @@ from provision.transport.pool import SessionPool
 from provision.verify import remedies
 from provision.verify.checks import (
     consul,
-    consul_security,
     containers,
     deliberate,
     installed,
     leaders,
     machines,
     network,
-    network_agents,
     overrides,
     programs,
     published,
+    registered,
     services,
     swarm,
 )
-from provision.verify.checks import tls as tls_checks
-from provision.verify.checks import versions as version_checks
 from provision.verify.checks.base import Check
-from provision.verify.checks.consul_catalog import catalog
 from provision.verify.checks.formation import (
     PART_NAMES,
     forming_step,
@@ -288,27 +284,8 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
             all_machines = cluster.as_machines().view(sessions, unreachable=unreachable)
             plain = ask_plain_machines(all_machines, plain)
         if any_running:
-            consul_checks = (
-                *consul.checks(view.consul),
-                catalog,
-                consul_security.authority,
-                version_checks.consul,
-            )
-            all_checks = (
-                *programs.CHECKS,
-                machines.responsive,
-                machines.clocks,
-                *tls_checks.CHECKS,
-                version_checks.docker,
-                *containers.CHECKS,
-                *installed.checks(view),
-                *(consul_checks if view.has_consul else ()),
-                *swarm.CHECKS,
-                *network_agents.CHECKS,
-                *services.CHECKS,
-            )
             listing = pool.submit(_list_services, view)
-            results = pool.map(lambda check: _check(view, check), all_checks)
+            results = pool.map(lambda check: _check(view, check), registered.for_status(view))
             rows = ask_nodes(view, rows)
             listed_services, port_checks = listing.result()
             checks = list(results)

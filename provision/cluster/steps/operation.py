@@ -23,7 +23,7 @@ from provision.notices import Notice
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
-from provision.verify.checks import consul, swarm
+from provision.verify.checks import registered
 from provision.verify.checks.base import Check
 
 SETTLE_TIMEOUT = 90.0
@@ -36,7 +36,8 @@ leader may need 8 s to connect to a manager that has restarted."""
 
 def all_checks(cluster: Cluster) -> Sequence[Check]:
     """Return the checks that pass if Consul and the swarm are healthy."""
-    return (*(consul.checks(cluster.consul) if cluster.has_consul else ()), *swarm.CHECKS)
+    consul_checks = registered.for_consul(cluster.consul) if cluster.has_consul else ()
+    return (*consul_checks, *registered.for_swarm())
 
 
 @contextmanager
@@ -229,7 +230,7 @@ class ConsulOperation(Operation):
         self.cluster.require_consul()
 
     def checks(self) -> Sequence[Check]:
-        return consul.checks(self.cluster.consul)
+        return registered.for_consul(self.cluster.consul)
 
 
 def consul_data(cluster: Cluster, node: Node) -> str:
@@ -250,4 +251,4 @@ class SwarmOperation(Operation):
     repair_command: ClassVar[str] = "provision bootstrap swarm"
 
     def checks(self) -> Sequence[Check]:
-        return swarm.CHECKS
+        return registered.for_swarm()

@@ -12,7 +12,7 @@ from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.pace import Pace
 from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError
-from provision.verify.checks import swarm
+from provision.verify.checks import registered, swarm
 from provision.waiting import attempts
 
 ROLES = ("worker", "manager")
@@ -84,7 +84,7 @@ def rotate_authority(operation: Operation) -> None:
         operation.progress("the swarm has a new CA")
     _wait_for_certificates(operation, manager)
     operation.progress("all nodes trust only the new CA; there are new join tokens")
-    operation.settle(swarm.CHECKS)
+    operation.settle(registered.for_swarm())
 
 
 def require_rotatable(operation: Operation) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.cluster.survey.network import RULES, TABLE, lacks_rules
 from provision.agent.cluster.survey.owner import MARK
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 
 
 @check(
@@ -59,6 +59,3 @@ def restriction(view: ClusterView) -> Iterator[Finding]:
             )
 
     yield from view.for_each(view.nodes, check_node)
-
-
-CHECKS: tuple[Check, ...] = (advertised, restriction)

@@ -17,13 +17,12 @@ from functools import cache
 
 from provision import grouping, hostport
 from provision.access import repairs
-from provision.access.consul_tokens import ConsulTokens
 from provision.access.repairs import BOOTSTRAP_CONSUL, READ_LOGS
 from provision.access.view import CLUSTER, NO_CONSUL_LEADER, ClusterView, Finding, NoAnswer, Node
 from provision.agent import probe
 from provision.verify.checks import consul_api as api
-from provision.verify.checks import consul_security, deliberate
-from provision.verify.checks.base import Check, check
+from provision.verify.checks import deliberate
+from provision.verify.checks.base import check
 from provision.verify.checks.peers import PEERS
 
 
@@ -337,11 +336,3 @@ done
 echo "$printed"
 exit $status
 """
-
-
-CHECKS: tuple[Check, ...] = (leader, autopilot, peers, members, kv, dns, encryption, snapshot)
-
-
-def checks(consul: ConsulTokens | None) -> tuple[Check, ...]:
-    """Return the Consul checks. Pass None for a cluster without TLS and ACLs."""
-    return CHECKS if consul is None else (*CHECKS, *consul_security.CHECKS)

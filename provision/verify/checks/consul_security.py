@@ -10,7 +10,7 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent import probe
 from provision.machines.driver import CONSUL_PORT
 from provision.verify.checks import consul_api as api
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 from provision.verify.checks.tls import WARN_DAYS, connect, expiry
 
 RPC_PORT = ports.CONSUL_RPC
@@ -124,6 +124,3 @@ def tokens(view: ClusterView) -> Iterator[Finding]:
             yield Finding(node.name, problem)
 
     yield from view.for_each(view.nodes, check)
-
-
-CHECKS: tuple[Check, ...] = (plain_rpc, https, acl, tokens)

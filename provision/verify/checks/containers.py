@@ -11,7 +11,7 @@ from provision.access.swarm import answering_manager
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.cluster import trial_container as trial
 from provision.verify.checks import installed
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 from provision.verify.checks.peers import peers
 from provision.verify.checks.workload import IMAGE
 
@@ -166,7 +166,3 @@ def _cause(view: ClusterView, node: Node) -> Finding | None:
     for feature in (installed.RESOLVER, installed.PROXY):
         causes += installed.faults(view, node, feature)
     return next(iter(causes), None)
-
-
-CHECKS: tuple[Check, ...] = (network,)
-"""The checks that start no container."""

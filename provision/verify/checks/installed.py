@@ -11,7 +11,7 @@ from provision.access.repairs import Repair
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.spec import TRUE_WORDS
 from provision.errors import ProvisionError
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +116,3 @@ def lacks_registry_files(view: ClusterView, node: Node) -> bool:
     paths = [f"/etc/docker/certs.d/{view.registry}/{name}" for name in REGISTRY_FILES]
     script = 'for path; do test -s "$path" || exit 1; done'
     return view.run(node, "sh", "-c", script, "sh", *paths).rc == 1
-
-
-def checks(view: ClusterView) -> tuple[Check, ...]:
-    return (helpers, registry) if view.registry else (helpers,)

@@ -175,6 +175,3 @@ def _recreation(network: Network, mtu: int) -> str:
         f"`provision docker network create --driver overlay --ingress{options} "
         f"--opt {MTU_OPTION}={mtu} {name}`"
     )
-
-
-CHECKS: tuple[Check, ...] = (ports, mtu)

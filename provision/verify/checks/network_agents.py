@@ -12,7 +12,7 @@ from provision.access.swarm import answering_manager, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.cluster import health
 from provision.agent.docker.engine_api import segment
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 
 
 class CutOff(Finding):
@@ -76,6 +76,3 @@ def interfaces(view: ClusterView) -> Iterator[Finding]:
             )
 
     yield from view.for_each(view.nodes, check_node)
-
-
-CHECKS: tuple[Check, ...] = (gossip, interfaces)

@@ -15,7 +15,7 @@ from provision.access.repairs import READ_LOGS
 from provision.access.swarm import answering_manager, members
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks import network
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 from provision.verify.checks.paths import ESP, measure, ports_in_use
 from provision.verify.checks.swarm import SERVICES, ready_nodes
 from provision.verify.checks.workload import IMAGE, NO_TASK, NoTask, Task, Truncated, Workload
@@ -154,6 +154,3 @@ def _with_task_error(finding: Finding, errors: dict[str, str]) -> Finding:
     error = errors.get(finding.node) or errors.get("")  # the latter if no node was suitable
     hint = "read `journalctl -u docker` on the node" if finding.node in errors else ""
     return replace(finding, reason=error, hint=hint) if error else finding
-
-
-CHECKS: tuple[Check, ...] = (overlay,)

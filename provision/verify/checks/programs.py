@@ -16,7 +16,7 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.cluster.start_files import OUTSIDE_CAUSE, blames_log
 from provision.terminal import quantity
 from provision.verify.checks import consul_api, deliberate, start_errors
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 from provision.verify.checks.deliberate import AREAS
 
 MIN_FREE_MIB = snapshot.MIN_FREE_MIB
@@ -257,6 +257,3 @@ def _unused_images(view: ClusterView, node: Node) -> Iterator[Repair]:
             yield repairs.on_node(
                 node.name, "docker", "image", "prune", "--all", "--force", to=purpose
             )
-
-
-CHECKS: tuple[Check, ...] = (disk, started)

@@ -27,7 +27,7 @@ from provision.agent.docker.service_state import (
 )
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.verify.checks import data_disks, memory, scheduling, task_containers, task_errors
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 from provision.verify.checks.swarm import LABEL
 from provision.verify.checks.task_errors import read_logs
 
@@ -252,6 +252,3 @@ def notices(view: ClusterView) -> list[Finding]:
         with suppress(NoAnswer):  # The checks report a manager that does not answer.
             findings += risks(view)
     return findings
-
-
-CHECKS: tuple[Check, ...] = (data_disks.room, task_containers.tasks, replicas, restarts, data)

@@ -26,7 +26,7 @@ from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.task_history import seconds
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.docker.engine_api import segment
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 
 LABEL = "provision.probe"
 """The label of the services and configs that checks create in a swarm."""
@@ -311,6 +311,3 @@ SERVICES = "services"
 def ready_nodes(view: ClusterView, manager: Node) -> set[str]:
     """Return the names of the nodes that a manager lists as ready. Raises NoAnswer."""
     return {member.name for member in members(view, manager) if member.state == "ready"}
-
-
-CHECKS: tuple[Check, ...] = (active, identity, nodes, write, network)

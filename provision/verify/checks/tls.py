@@ -11,7 +11,7 @@ from provision.access.swarm import info_of
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent import probe
 from provision.resources import resource
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 
 ENGINE_PORT = ports.ENGINE
 
@@ -125,6 +125,3 @@ def _renewal(view: ClusterView, node: Node) -> Iterator[Finding]:
 
 LATE_RENEWAL = 0.1
 """Renewal is overdue if less than this fraction of the validity period remains."""
-
-
-CHECKS: tuple[Check, ...] = (tls, renewal)

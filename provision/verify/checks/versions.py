@@ -10,7 +10,7 @@ from provision import grouping
 from provision.access import repairs, snapshot
 from provision.access.view import CLUSTER, ClusterView, Finding, Node
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import Check, check
+from provision.verify.checks.base import check
 
 
 def consul_version(view: ClusterView, node: Node) -> str:
@@ -70,6 +70,3 @@ def _summary(versions: Mapping[str, str]) -> str:
     for name, version in sorted(versions.items()):
         nodes[version].append(name)
     return " and ".join(f"{version} on {grouping.names(names)}" for version, names in nodes.items())
-
-
-CHECKS: tuple[Check, ...] = (consul, docker)

@@ -7,7 +7,7 @@ from typing import Any
 
 from provision.access.repairs import BOOTSTRAP, BOOTSTRAP_CONSUL
 from provision.access.view import ClusterView
-from provision.verify.checks import consul, consul_catalog, consul_security, versions
+from provision.verify.checks import registered
 from provision.verify.checks.base import Check
 from provision.verify.checks.formation import not_formed
 from provision.verify.parallel import ParallelChecks
@@ -69,13 +69,7 @@ def test_formed(cluster: ClusterView) -> None:
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:
-    catalog_checks = (consul_catalog.catalog, consul_catalog.registration)
-    return (
-        *consul.checks(view.consul),
-        *catalog_checks,
-        consul_security.authority,
-        versions.consul,
-    )
+    return registered.for_verify(view, "consul")
 
 
 def test_cluster(check: Check, checks: ParallelChecks) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from provision.access.view import ClusterView
-from provision.verify.checks import containers, installed, tls, versions
+from provision.verify.checks import registered
 from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
 from provision.verify.suite.support import (
@@ -63,7 +63,7 @@ def test_storage_driver_is_overlay(host: Any, cluster: ClusterView) -> None:
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:
-    return (*tls.CHECKS, versions.docker, *containers.CHECKS, *installed.checks(view))
+    return registered.for_verify(view, "docker")
 
 
 def test_cluster(check: Check, checks: ParallelChecks) -> None:

@@ -11,7 +11,7 @@ import pytest
 from provision.access.swarm import renamed
 from provision.access.view import ClusterView
 from provision.terminal import clean
-from provision.verify.checks import network, programs
+from provision.verify.checks import programs, registered
 from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
 from provision.verify.suite.support import expect_pass, fail_if, fail_with, node_of
@@ -81,7 +81,7 @@ def test_has_free_disk(host: Any, cluster: ClusterView) -> None:
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:
-    return (programs.started, network.ports)
+    return registered.for_verify(view, "machine")
 
 
 def test_cluster(check: Check, checks: ParallelChecks) -> None:

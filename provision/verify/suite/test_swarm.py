@@ -6,13 +6,7 @@ from collections.abc import Sequence
 
 from provision.access.view import ClusterView
 from provision.verify.checks import (
-    addresses,
-    containers,
-    network,
-    network_agents,
-    overlay,
-    services,
-    swarm,
+    registered,
 )
 from provision.verify.checks.base import Check
 from provision.verify.checks.formation import not_formed
@@ -26,15 +20,7 @@ def test_formed(cluster: ClusterView) -> None:
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:
-    return (
-        *swarm.CHECKS,
-        *addresses.CHECKS,
-        *network_agents.CHECKS,
-        *services.CHECKS,
-        network.mtu,
-        *overlay.CHECKS,
-        containers.containers,
-    )
+    return registered.for_verify(view, "swarm")
 
 
 def test_cluster(check: Check, checks: ParallelChecks) -> None:

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import json
+import pkgutil
 from collections.abc import Callable, Sequence
+from dataclasses import replace
+from importlib import import_module
 from typing import Any
 
 import pytest
 
 from provision.access.consul_tokens import ConsulTokens
-from provision.verify.checks import consul, consul_security, swarm
+from provision.verify import checks as checks_package
+from provision.verify.checks import consul, consul_security, registered, swarm
 from provision.verify.checks.base import (
     CLUSTER,
     CONNECTION_REFUSED,
@@ -31,7 +35,7 @@ NODES = tuple(
     for i in (1, 2, 3, 4)
 )
 TOKENS = ConsulTokens("seed")
-CHECKS = (*consul.checks(TOKENS), *swarm.CHECKS)
+CHECKS = (*registered.for_consul(TOKENS), *registered.for_swarm())
 
 
 class Api(FakeNodes):
@@ -467,7 +471,7 @@ def test_an_unreachable_server_is_the_only_finding_about_consul() -> None:
     _unhealthy_server(api)
     api.bodies["/v1/operator/autopilot/health"]["FailureTolerance"] = 0
     api.bodies["/v1/operator/keyring"] = 500, "WAN error: 3/4 nodes reported success"
-    for check in consul.CHECKS:
+    for check in registered.for_consul(None):
         assert {finding.node for finding in findings_of(check, api)} <= {"n3"}
 
 
@@ -492,7 +496,7 @@ def test_the_message_of_the_engine_is_shown_without_its_json() -> None:
 
 
 def test_tls_and_acls_are_not_checked_in_a_cluster_without_them() -> None:
-    assert consul.checks(None) == consul.CHECKS
+    assert consul_security.acl not in registered.for_consul(None)
     api = healthy()
     assert consul.leader.findings(ClusterView(NODES, api)) == []
     assert not any(request.headers for _, request in api.requests)
@@ -500,7 +504,7 @@ def test_tls_and_acls_are_not_checked_in_a_cluster_without_them() -> None:
 
 def test_tokens_never_appear_on_a_command_line() -> None:
     api = healthy()
-    for check in consul.checks(TOKENS):
+    for check in registered.for_consul(TOKENS):
         findings_of(check, api)
     commands = " ".join(command for _, command in api.commands)
     for secret in (TOKENS.management, TOKENS.operator, TOKENS.agent("n1"), "seed"):
@@ -543,3 +547,52 @@ def test_a_key_is_written_through_a_server_that_answers() -> None:
     api.silent = {"n1"}
     assert {finding.node for finding in findings_of(consul.kv, api)} == {"n1"}
     assert api.stored
+
+
+AREAS = ("machine", "docker", "consul", "swarm")
+CALLED_BY_STATUS_ITSELF = {"machine.identity", "consul.settings", "swarm.published"}
+
+
+def full_view():
+    return ClusterView(NODES, healthy(), consul=TOKENS, registry="registry.test:5000")
+
+
+def names_of(selected):
+    return [check.name for check in selected]
+
+
+def of_verify(view):
+    return [name for area in AREAS for name in names_of(registered.for_verify(view, area))]
+
+
+def test_every_check_is_run_by_verify_or_status():
+    defined = set()
+    for module in pkgutil.iter_modules(checks_package.__path__, f"{checks_package.__name__}."):
+        values = vars(import_module(module.name)).values()
+        defined |= {value.name for value in values if isinstance(value, Check)}
+    run = {*of_verify(full_view()), *names_of(registered.for_status(full_view()))}
+    assert defined - run == CALLED_BY_STATUS_ITSELF
+
+
+def test_no_check_runs_twice():
+    for run in (of_verify(full_view()), names_of(registered.for_status(full_view()))):
+        assert len(run) == len(set(run))
+
+
+def test_only_verify_starts_containers():
+    view = full_view()
+    waited_for = (*registered.for_consul(TOKENS), *registered.for_swarm())
+    quick = (*registered.for_status(view), *registered.for_plan(view), *waited_for)
+    assert not names_of(check for check in quick if check.slow)
+
+
+def test_a_cluster_is_not_checked_for_what_it_does_not_have():
+    def left_out(**changes):
+        everything = set(names_of(registered.for_status(full_view())))
+        return everything - set(names_of(registered.for_status(replace(full_view(), **changes))))
+
+    assert left_out(registry="") == {"docker.registry"}
+    secure_only = {"consul.plain_rpc", "consul.https", "consul.acl", "consul.tokens"}
+    assert left_out(consul=None) == secure_only
+    without_consul = left_out(nodes=[replace(node, consul=None) for node in NODES])
+    assert {name.partition(".")[0] for name in without_consul} == {"consul"}

@@ -96,7 +96,7 @@ class Swarm(FakeNodes):
 
     def failures(self):
         view = snapshot.frozen(self.view)
-        checks = [check for check in services.CHECKS if check is not services.data]
+        checks = [data_disks.room, task_containers.tasks, services.replicas, services.restarts]
         return [finding for check in checks for finding in check.findings(view)]
 
     def warnings(self):

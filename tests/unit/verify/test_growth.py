@@ -11,14 +11,35 @@ import pytest
 
 from provision.access.view import Answer, ClusterView, HttpRequest, HttpResponse, Node
 from provision.cluster.commands.status import NodeStatus, ask_nodes
-from provision.verify.checks import consul, overlay, services, swarm, tls, versions
+from provision.verify.checks import (
+    consul,
+    data_disks,
+    overlay,
+    registered,
+    services,
+    task_containers,
+    tls,
+    versions,
+)
 from provision.verify.checks.base import Check
 from provision.verify.checks.consul_catalog import catalog
 from tests.unit.fake_nodes import FakeNodes, is_snapshot, snapshot
 from tests.unit.verify.fake_network import node_row
 from tests.unit.verify.test_checks import TOKENS, healthy
 
-CHECKS = (*consul.checks(TOKENS), *swarm.CHECKS, *services.CHECKS, *tls.CHECKS, *versions.CHECKS)
+CHECKS = (
+    *registered.for_consul(TOKENS),
+    *registered.for_swarm(),
+    data_disks.room,
+    task_containers.tasks,
+    services.replicas,
+    services.restarts,
+    services.data,
+    tls.tls,
+    tls.renewal,
+    versions.consul,
+    versions.docker,
+)
 
 
 class CountedCluster:

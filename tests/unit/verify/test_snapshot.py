@@ -84,7 +84,8 @@ def test_the_table_and_the_passive_checks_share_one_request(machine):
     view = snapshot.frozen(machine.view)
     (row,) = ask_nodes(view, [NodeStatus("n1", "", "running", NODE.roles)])
     assert (row.docker, row.swarm, row.consul) == ("26.1.5", "manager", "1.8.7 server")
-    assert not any(c.findings(view) for c in (*programs.CHECKS, *versions.CHECKS, swarm.active))
+    checks = (programs.disk, programs.started, versions.consul, versions.docker, swarm.active)
+    assert not any(check.findings(view) for check in checks)
     assert (len(machine.snapshots), machine.requests, machine.commands) == (1, [], [])
     assert "private" not in machine.snapshots[0]
 

@@ -28,7 +28,7 @@ from provision.report.command_output import PhaseOutput
 from provision.runner.events import Event, HostFinished, RunFinished, Subscriber
 from provision.terminal import quantity
 from provision.threads import ThreadPool
-from provision.verify.checks import base, consul, swarm
+from provision.verify.checks import base, consul, registered
 from provision.verify.checks.base import Check
 
 SETTLE_TIMEOUT = 60.0
@@ -37,8 +37,8 @@ SETTLE_INTERVAL = 0.1
 """The minimum number of seconds between two attempts of a check."""
 
 PARTS: dict[str, Callable[[ClusterView], Sequence[Check]]] = {
-    "consul": lambda view: consul.checks(view.consul),
-    "swarm": lambda view: swarm.CHECKS,
+    "consul": lambda view: registered.for_consul(view.consul),
+    "swarm": lambda view: registered.for_swarm(),
 }
 """Maps the parts of a cluster, in order, to the checks that have to pass. Each part has a playbook
 of the same name."""

@@ -9,7 +9,7 @@ from provision.cluster.commands.drills.leaders import FindLeader, choose, new_le
 from provision.cluster.commands.drills.load import RECOVERY_TIMEOUT, BackgroundLoad, require_healthy
 from provision.cluster.commands.drills.writers import Writers
 from provision.cluster.survey.leaders import consul_leader, swarm_leader
-from provision.verify.checks import consul, swarm
+from provision.verify.checks import consul, registered, swarm
 
 ELECTION_TIMEOUT = 120.0
 """Seconds to wait for a new leader. The swarm needs 10 to 21 s in practice."""
@@ -31,7 +31,7 @@ def _wait_for_successor(run: DrillRun, find: FindLeader, others: list[Node], los
 
 def _kill_consul_leader(run: DrillRun) -> None:
     view = run.view
-    require_healthy(run, consul.checks(view.consul))
+    require_healthy(run, registered.for_consul(view.consul))
     writers = Writers(run)
 
     leader = choose(run, choice.consul_leader)
@@ -51,7 +51,7 @@ def _kill_consul_leader(run: DrillRun) -> None:
 
     seconds, reason = minimum or (None, "")
     run.measure("new leader", elected_at - fault.began, minimum=seconds, reason=reason)
-    run.settle(consul.checks(view.consul), RECOVERY_TIMEOUT)
+    run.settle(registered.for_consul(view.consul), RECOVERY_TIMEOUT)
     pause = writers.check(unaffected=others)
     run.measure("longest pause between writes", pause, minimum=seconds, reason="the election")
     run.measure("redundant again after the start", healthy_at - started_at)

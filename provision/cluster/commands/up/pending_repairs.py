@@ -14,7 +14,7 @@ from provision.cluster.survey.declared_view import with_settings
 from provision.cluster.swarm.after_restart import interrupted
 from provision.errors import MachineError
 from provision.transport.session import Sessions
-from provision.verify.checks import containers, installed, network_agents, services
+from provision.verify.checks import containers, network_agents, registered, services
 
 
 def pending_repairs(cluster: Cluster, sessions: Sessions) -> Iterator[Change]:
@@ -37,7 +37,7 @@ def pending_repairs(cluster: Cluster, sessions: Sessions) -> Iterator[Change]:
 
 
 def _faults(view: ClusterView, *, is_imported: bool) -> Iterator[Finding]:
-    for check in (*containers.CHECKS, *installed.checks(view), *network_agents.CHECKS):
+    for check in registered.for_plan(view):
         for finding in check.findings(view):
             if finding.repair == repairs.BOOTSTRAP and finding.is_final:
                 yield finding

@@ -41,7 +41,7 @@ def operation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(module, "_wait_until_caught_up", lambda *_: None)
     monkeypatch.setattr("provision.cluster.consul.backup.save", lambda *_: None)
     monkeypatch.setattr("provision.cluster.survey.versions.renew", lambda *_: None)
-    monkeypatch.setattr("provision.verify.checks.consul.checks", lambda *_: ())
+    monkeypatch.setattr("provision.verify.checks.registered.for_consul", lambda *_: ())
     return SimpleNamespace(
         cluster=cluster,
         sessions=None,
