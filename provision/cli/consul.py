@@ -284,9 +284,9 @@ def upgrade(
 def certificates(folder: Path, sources: tuple[str, ...]) -> None:
     """Create TLS certificates for your own inventory.
 
-    Use them with playbooks/consul.yml on servers that `provision up` does not manage:
-    set consul_tls_files to FOLDER. Valid certificates are kept. The certificate authority's key
-    stays on this machine.
+    Use them with the playbook provision.cluster.consul on servers that `provision up` does not
+    manage: set consul_tls_files to FOLDER. Valid certificates are kept. The certificate
+    authority's key stays on this machine.
     """
     from provision.cluster.credentials.consul_tls import issue_for_inventory
 
