@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -82,21 +81,17 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
     """Create or update the selected cluster, given the values of the command's options."""
     from provision.cli.console import open_output
     from provision.cli.machine_source import confirm_other_clusters_servers
-    from provision.cluster.executor import caller
-    from provision.cluster.steps.consent import Consent
     from provision.cluster.up import up
 
     name, options = settings(ctx).cluster, dict(values)
     yes, delete_volumes = options.pop("yes"), options.pop("delete_volumes")
     baked, timeout = options.pop("baked", True), options.pop("timeout")
-    check, client = settings(ctx).check, caller.current()
-    if check:  # The dry run shows what `plan` shows, in place of numbered steps.
-        client = replace(client, consent=Consent())
+    check = settings(ctx).check
 
     if not (yes or check):
         confirm_other_clusters_servers(settings(ctx), options)
 
-    with open_output(ctx) as output, caller.calling(client):
+    with open_output(ctx) as output:
         request, arguments = up_arguments(ctx, options)
         return up(
             settings(ctx).workspace,

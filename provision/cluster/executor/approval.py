@@ -36,17 +36,21 @@ def dry_run(
     context_of: Callable[[Step[Any]], Any],
     caller: Caller,
     consent: Consent | None,
+    *,
+    lists_steps: bool = True,
 ) -> Any:
     """Show steps in place of running them, and return the result of ``describe``.
 
     Parameters:
         consent: that of the command's own options.
+        lists_steps: as for ``execute``.
 
     Raises:
         UsageError: the command would refuse the steps without asking.
         DryRunFinished: the command does not report its dry run itself.
     """
-    result = describe(steps, context_of, caller.consent.show)
+    show = caller.consent.show if lists_steps else lambda line: None
+    result = describe(steps, context_of, show)
     if caller.reports_dry_run:
         return result
     if consent and consent.yes:  # The command would not ask, so its refusal is certain.

@@ -50,6 +50,7 @@ def execute(
     plan: Planner,
     *,
     consent: Consent | None = None,
+    lists_steps: bool = True,
     progress: Progress = lambda machine, line: None,
     subscribers: Sequence[Subscriber] = (),
     output: CommandOutput | None = None,
@@ -65,6 +66,7 @@ def execute(
     Parameters:
         names: the clusters. All are planned and approved before the first one changes.
         consent: replaces the caller's, for a command that has options or rules of its own.
+        lists_steps: whether a dry run shows the steps. If not, the command shows its own plan.
         output: shows the plan's phases.
         prepare: updates the workspace's files after the approval, before a cluster's first step.
         durations: gets the seconds of each phase after a cluster's last step.
@@ -86,7 +88,8 @@ def execute(
             executions.append(execution)
         steps = [step for execution in executions for step in execution.steps]
         if caller.check:
-            return dry_run(steps, partial(_context_of, executions), caller, consent)
+            context_of = partial(_context_of, executions)
+            return dry_run(steps, context_of, caller, consent, lists_steps=lists_steps)
         approval = Approval(steps, consent or caller.consent)
         for execution in executions:
             if execution.lock.begin(execution.steps, execution.observed_at) or approval.has_asked:

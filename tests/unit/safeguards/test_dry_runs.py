@@ -500,6 +500,12 @@ def test_a_stack_command_obeys_the_dry_run_of_its_caller(lab):
         assert remove_stack(Cluster.open(lab.store.root, "lab"), "shop", lambda line: None)
 
 
+def test_the_dry_run_of_up_shows_its_plan_in_place_of_numbered_steps(lab):
+    output = lab.run("up --nodes 4 --check")
+    assert "lab-node-4" in output
+    assert "1. prepare cluster" not in output
+
+
 def test_a_driver_needs_no_dry_run(lab, monkeypatch):
     class Plain(Driver):
         check_prepare = None

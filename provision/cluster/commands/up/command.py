@@ -57,6 +57,7 @@ def up(
         name,
         steps,
         consent=review.consent,
+        lists_steps=False,  # The review shows what `plan` shows.
         progress=output.progress,
         output=output,
         durations=seconds.update,

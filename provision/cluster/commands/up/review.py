@@ -15,7 +15,9 @@ from provision.transport.pool import SessionPool
 
 
 class Review:
-    """The approval of one `up`, which plans again after a question or a wait for the lock.
+    """Shows the plan of one `up`, which plans again after a question or a wait for the lock.
+
+    The executor asks the question, as for any other command.
 
     Parameters:
         approve, consent: as for ``up``.
@@ -61,4 +63,4 @@ class Review:
     def _show_effect(self, effect: Effect) -> None:
         """Leave effects that need no answer to ``Announce``, which shows them after the heading."""
         if self._plans[-1].needs_approval or effect.loses_data:
-            replace(self._answers, yes=True, delete_volumes=True).ask([effect])
+            self._answers.announce([effect])
