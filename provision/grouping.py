@@ -10,6 +10,8 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from itertools import groupby
 from typing import TypeVar
 
+from provision.notices import Notice
+
 T = TypeVar("T")
 
 FEW = 5
@@ -102,6 +104,8 @@ def with_others(text: str, others: Sequence[str]) -> str:
     """Add the other nodes to which a message applies to its first line."""
     if not others:
         return text
+    if isinstance(text, Notice):
+        return text.rewritten(lambda message: with_others(message, others))
     first, newline, rest = text.partition("\n")
     return f"{first} (same for {len(others)} more: {names(others)}){newline}{rest}"
 

@@ -22,6 +22,7 @@ from provision.cli.operation import (
 )
 from provision.cli.output import progress, steps
 from provision.errors import UsageError
+from provision.notices import Notice
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
@@ -203,7 +204,7 @@ def stack(
 
 def _warn(warning: str) -> None:
     warning = settings(click.get_current_context()).with_cluster(warning)
-    click.secho(f"warning: {warning}", fg="yellow", err=True)
+    click.secho(Notice.warning(warning), fg="yellow", err=True)
 
 
 @command.command("example")

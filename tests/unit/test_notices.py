@@ -3,9 +3,13 @@
 import copy
 import json
 import pickle
+import re
+from pathlib import Path
 
 import pytest
 
+import provision
+from provision.grouping import with_others
 from provision.notices import Notice, Severity, as_notice, rewrite_line
 from provision.terminal import clean
 
@@ -32,6 +36,7 @@ def test_cleaning_and_rewriting_keep_the_severity():
     assert fields(clean(Notice.note("a\x1b[31mb"))) == (Severity.NOTE, "ab")
     assert fields(rewrite_line(Notice.note("a"), str.upper)) == (Severity.NOTE, "A")
     assert fields(Notice.note("a") + "; b") == (Severity.NOTE, "a; b")
+    assert with_others(Notice.note("a"), ["n2"]).message == "a (same for 1 more: n2)"
     assert rewrite_line("a", str.upper) == "A"
     assert Notice.warning("full").about("node1") == "warning: node1: full"
     assert Notice.warning("full").about("") == "warning: full"
@@ -41,3 +46,17 @@ def test_the_text_of_an_earlier_driver_is_read_as_a_notice():
     assert fields(as_notice("warning: note: a")) == (Severity.WARNING, "note: a")
     assert fields(as_notice("note: a")) == (Severity.NOTE, "a")
     assert as_notice("starting; note: a") is None
+
+
+def test_no_source_line_writes_or_parses_a_severity_as_text():
+    """The agent is exempt, because it cannot import ``Notice``."""
+    package = Path(provision.__file__).parent
+    prefix = re.compile(r"""["'] *(warning|note): """)
+    found = [
+        f"{file.relative_to(package)}:{number}"
+        for file in sorted(package.rglob("*.py"))
+        if not file.is_relative_to(package / "agent")
+        for number, line in enumerate(file.read_text(encoding="utf-8").splitlines(), 1)
+        if prefix.search(line)
+    ]
+    assert not found, "use Notice.warning, Notice.note or as_notice from provision.notices"

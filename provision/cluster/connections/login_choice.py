@@ -12,6 +12,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import logins
 from provision.errors import LoginRefused, ProvisionError, TaskFailed, UsageError
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
 from provision.transport.session import Sessions
@@ -68,11 +69,13 @@ def use_working(
     for user in dict.fromkeys(users.values()):
         changed = [name for name in users if users[name] == user]
         if not is_rehearsal:  # Its playbooks keep the logins of their inventory.
-            sys.stderr.write(
-                f"note: {grouping.names(changed)} refused the login of "
+            note = Notice.note(
+                f"{grouping.names(changed)} refused the login of "
                 f"{cluster.endpoints[changed[0]].user}, so the user is now {user}"
-                + ("\n" if user == "root" else "; playbooks need `become` to run as root\n")
             )
+            if user != "root":
+                note += "; playbooks need `become` to run as root"
+            sys.stderr.write(f"{note}\n")
         _use(cluster, changed, user)
     return list(users)
 

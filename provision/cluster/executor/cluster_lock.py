@@ -13,6 +13,7 @@ from provision.cluster.model.changes import Kind, Verb
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.steps.step import Reach, Step
 from provision.errors import ProvisionError
+from provision.notices import Notice
 from provision.threads import ThreadPool
 from provision.waiting import attempts
 
@@ -84,10 +85,10 @@ class ClusterLock:
             if not (self._lock and self._managers.have_quorum_without(self._managers.absent)):
                 break
             if retries and not elapsed:
-                self._progress(f"note: trying to lock for up to {EXPIRY:g} s: {failure}")
+                self._progress(Notice.note(f"trying to lock for up to {EXPIRY:g} s: {failure}"))
         if not self._has_warned:
             self._has_warned = True
-            self._progress(f"note: continuing without the cluster's lock: {failure}")
+            self._progress(Notice.note(f"continuing without the cluster's lock: {failure}"))
         return False
 
     def release(self) -> None:

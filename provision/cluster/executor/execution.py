@@ -31,6 +31,7 @@ from provision.cluster.survey.model import Survey
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import Progress
 from provision.machines.store import ClusterStore
+from provision.notices import Notice
 from provision.report.command_output import CommandOutput
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
@@ -326,6 +327,6 @@ class Execution:
                 work.finish(operation)
                 is_changed = True
             else:
-                operation.progress(f"warning: {work}")
+                operation.progress(Notice.warning(str(work)))
         self.lock.release()  # A question may follow.
         return is_changed

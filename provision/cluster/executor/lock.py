@@ -32,6 +32,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.executor import caller
 from provision.errors import ProvisionError, UsageError
+from provision.notices import Notice
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -155,7 +156,7 @@ class Lock:
                     hint="remove this command from the playbook, and run it afterward",
                 )
             if not elapsed:
-                self._progress(f"note: waiting for {who}, which has the lock")
+                self._progress(Notice.note(f"waiting for {who}, which has the lock"))
             try:
                 now = next((r for r in self._call("locks") if r["ID"] == row["ID"]), None)
             except (NoAnswer, ProvisionError):
@@ -244,8 +245,10 @@ def _follow_members(
         cluster.endpoints.pop(name, None)
     if changed := sorted({clean(name) for _, name in before.items() ^ now.items()}):
         progress(
-            f"warning: these nodes have joined or left meanwhile: {', '.join(changed)}; run "
-            "`provision cluster import` with a new export, so that new nodes get your images"
+            Notice.warning(
+                f"these nodes have joined or left meanwhile: {', '.join(changed)}; run "
+                "`provision cluster import` with a new export, so that new nodes get your images"
+            )
         )
 
 

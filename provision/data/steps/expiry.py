@@ -15,6 +15,7 @@ from provision.data.restic import Repository
 from provision.data.snapshot import Snapshot
 from provision.data.steps.saving import BackupRun
 from provision.errors import DataError
+from provision.notices import Notice
 from provision.terminal import clean
 
 
@@ -53,7 +54,7 @@ class Expire(Step[BackupRun]):
         for backup_id, reason in self._reasons_to_keep(backup, entries, expired).items():
             if backup_id in expired:
                 expired.remove(backup_id)
-                progress(clean(f"note: kept {entries[backup_id]}, because {reason}"))
+                progress(clean(Notice.note(f"kept {entries[backup_id]}, because {reason}")))
         parts = retention.orphaned_parts(rows, entries.keys(), expired)
 
         # Delete the indexes first, so that an interruption leaves no backup without its parts.

@@ -23,6 +23,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.data.contents import Backup, Part
 from provision.data.observe import observe_swarm
+from provision.notices import Notice
 from provision.stacks.releases import History
 from provision.stacks.specs import Spec, container, image_of
 from provision.stacks.steps.waiting import FAILED_PULL
@@ -67,7 +68,7 @@ class LoadImages(Step[Operation]):
                 if identity := loaded.get(self.part.images[name]):
                     add_name(engine, identity, tag)
                 else:
-                    operation.progress(clean(f"warning: {self.node} has not loaded {name}"))
+                    operation.progress(clean(Notice.warning(f"{self.node} has not loaded {name}")))
 
 
 def use_saved_images(operation: Operation, backup: Backup, timeout: float) -> None:
@@ -116,8 +117,10 @@ def _replace_images(operation: Operation, images: dict[str, str], saved: dict[st
             update(manager, "services", name, partial(_with_image, saved))
             operation.progress(
                 clean(
-                    f"note: service {name} cannot pull its image, and runs the saved one "
-                    f"as {saved[image]}"
+                    Notice.note(
+                        f"service {name} cannot pull its image, and runs the saved one "
+                        f"as {saved[image]}"
+                    )
                 )
             )
 

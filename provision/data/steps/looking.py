@@ -14,6 +14,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.data.snapshot import Snapshot, declared_mounts
 from provision.errors import ProvisionError
+from provision.notices import Notice
 from provision.stacks import final_look
 from provision.stacks.final_look import Sight
 from provision.stacks.observe import read_container
@@ -45,7 +46,7 @@ class LookAgain(Step[Operation]):
         before = Sight(earlier, snapshot.copies, snapshot.specs)
         after = self._look(operation)
         for node in sorted(self.switched.keys() - after.copies.keys()):
-            operation.progress(clean(f"warning: cannot check the data on {node}"))
+            operation.progress(clean(Notice.warning(f"cannot check the data on {node}")))
         unseen = [
             files
             for files in final_look.abandoned(before, after, self.services)

@@ -30,6 +30,7 @@ from provision.data.dumps import BrokenPipeline, Dump
 from provision.data.restic import EmptyInput, Repository, RepositoryError, tags_to_follow
 from provision.data.snapshot import Image
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.terminal import clean
 
 _FILES = ("state.json", "id_ed25519", "id_ed25519.pub")
@@ -106,7 +107,7 @@ class CreateRepository(Step[BackupRun]):
 
     def run(self, backup: BackupRun) -> None:
         backup.repository.run("init")
-        backup.operation.progress(f"note: created the repository {self.place}")
+        backup.operation.progress(Notice.note(f"created the repository {self.place}"))
 
 
 @dataclass(frozen=True)
@@ -141,7 +142,7 @@ class SaveData(Step[BackupRun]):
             line = f"{self._subject()}: {error.message}"
             is_busy = isinstance(error, node_ssh.ProgramFailed) and error.code == os.EX_TEMPFAIL
             if self.may_be_busy and is_busy:
-                operation.progress(clean(f"warning: not saved: {line}"))
+                operation.progress(clean(Notice.warning(f"not saved: {line}")))
             else:
                 backup.missing.append(line)
 
@@ -162,8 +163,8 @@ class SaveDump(Step[BackupRun]):
         dump = Dump(self.service, self.node, self.command, backup.dump_timeout)
         error = backup.add(part, partial(dump.write, cluster, progress))
         if isinstance(error, BrokenPipeline):  # `sort | head` is correct, but not with pipefail.
-            line = (
-                f"warning: a pipeline in the dump of {self.service} stops reading early, so the "
+            line = Notice.warning(
+                f"a pipeline in the dump of {self.service} stops reading early, so the "
                 "dump runs again, and only the last command of each pipeline is checked"
             )
             progress(clean(line))
@@ -202,7 +203,7 @@ class SaveImages(Step[BackupRun]):
             if name in self.required:
                 backup.missing.append(line)
             else:
-                backup.operation.progress(clean(f"warning: not saved: {line}"))
+                backup.operation.progress(clean(Notice.warning(f"not saved: {line}")))
 
     def _save_from_any_node(self, backup: BackupRun, name: str) -> MachineError | None:
         """Try each node that has an image, and return the last error if all of them fail."""

@@ -16,6 +16,7 @@ from provision.cluster.swarm.drain import latest_error
 from provision.data.observe import observe
 from provision.data.snapshot import Snapshot
 from provision.errors import MachineError
+from provision.notices import Notice
 from provision.stacks.specs import mounts
 from provision.terminal import clean
 from provision.waiting import attempts
@@ -97,7 +98,7 @@ def wait_until_running(operation: Operation, service: str, seconds: float, count
     if has_home(spec) and replicas(spec):
         home = homes.records[service]
         if finding := homes.obstacle(home, {}):
-            operation.progress(f"warning: {finding}")
+            operation.progress(Notice.warning(str(finding)))
             return
         if home.node not in allowed(homes, spec):
             reason = f"its constraints exclude {home.node}; change them, and deploy it"
@@ -113,6 +114,5 @@ def wait_until_running(operation: Operation, service: str, seconds: float, count
         if has_enough_tasks and not is_updating:
             break
     if health.missing:
-        operation.progress(
-            clean(f"warning: service {service} does not run yet: {reason or latest_error(tasks)}")
-        )
+        message = f"service {service} does not run yet: {reason or latest_error(tasks)}"
+        operation.progress(Notice.warning(clean(message)))

@@ -14,6 +14,7 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.drills.choice import Situation
 from provision.errors import MachineError
+from provision.notices import notices_in
 from provision.report.record import Measurement
 from provision.transport.pool import SessionPool
 from provision.verify.checks.base import Check
@@ -68,7 +69,10 @@ class Report:
 
     def document(self) -> dict[str, Any]:
         """Return the report as JSON-compatible data, with times rounded to milliseconds."""
-        text = json.dumps({**dataclasses.asdict(self), "passed": self.passed})
+        # A moment is indented if it belongs to the one before it.
+        notices = notices_in(moment.text.lstrip() for moment in self.moments)
+        fields = {**dataclasses.asdict(self), "passed": self.passed}
+        text = json.dumps({**fields, "notices": [notice.document() for notice in notices]})
         return dict(json.loads(text, parse_float=lambda number: round(float(number), 3)))
 
 

@@ -14,6 +14,7 @@ from provision.cluster.model.changes import Change, Verb
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey import versions
 from provision.machines.releases import DEFAULT_RELEASE, system_name
+from provision.notices import Notice, Severity
 from provision.report.command_output import CommandOutput
 from provision.terminal import quantity
 
@@ -61,16 +62,17 @@ def _announce(plan: UpPlan, output: CommandOutput) -> None:
 
     for change, others in grouping.grouped(plan.changes, lambda change: change.node, kind):
         if change.verb == "undeclared":
-            text = f"warning: {change.node} {change.details}"
+            text = Notice.warning(f"{change.node} {change.details}")
             output.progress("", grouping.with_others(text, others))
         elif change.verb == RESET:
-            text = f"note: {change.node}: {change.details}"
+            text = Notice.note(f"{change.node}: {change.details}")
             output.progress("", grouping.with_others(text, others))
         elif change.verb == "adopt":
-            text = f"note: adopting {change.node}: {change.details}"
+            text = Notice.note(f"adopting {change.node}: {change.details}")
             output.progress("", grouping.with_others(text, others))
     for effect in plan.effects:
-        output.progress("", f"{'warning' if effect.verb == Verb.STOP else 'note'}: {effect}")
+        severity = Severity.WARNING if effect.verb == Verb.STOP else Severity.NOTE
+        output.progress("", Notice(severity, str(effect)))
 
 
 def _announce_addresses(plan: UpPlan, output: CommandOutput) -> None:
@@ -78,11 +80,11 @@ def _announce_addresses(plan: UpPlan, output: CommandOutput) -> None:
     servers = [server for server in plan.addresses if server.reason]
     shown = servers if output.verbosity else servers[:_SHOWN_SERVERS]
     for server in shown:
-        output.progress("", f"note: {server}")
+        output.progress("", Notice.note(str(server)))
     if hidden := len(servers) - len(shown):
         rest = quantity(hidden, "more server")
-        output.progress("", f"note: `provision plan` lists the addresses of {rest}")
+        output.progress("", Notice.note(f"`provision plan` lists the addresses of {rest}"))
     for note in plan.notes:
-        output.progress("", f"note: {note}")
+        output.progress("", Notice.note(note))
     for warning in plan.warnings:
-        output.progress("", f"warning: {warning}")
+        output.progress("", Notice.warning(warning))

@@ -39,6 +39,7 @@ from provision.cluster.swarm.drain import DRAIN_TIMEOUT, look_at
 from provision.cluster.swarm.install import configure
 from provision.errors import MachineError
 from provision.machines.driver import MachineSpec
+from provision.notices import Notice
 from provision.terminal import quantity
 from provision.threads import ThreadPool
 from provision.verify.checks.formation import is_consul_unformed
@@ -281,7 +282,7 @@ class Install(SetupStep):
             operation.cluster, operation.sessions, only=self.names, seen=seen
         )
         for line in warnings:
-            operation.progress(f"warning: {line}")
+            operation.progress(Notice.warning(line))
         names = self.names or list(operation.cluster.endpoints)
         return names[0] if len(names) == 1 else quantity(len(names), "node")
 
