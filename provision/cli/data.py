@@ -230,7 +230,7 @@ def restore(
     """
     from provision.cluster.servers import read_servers
     from provision.data import commands, rebuilding
-    from provision.data.planning.restore import Request
+    from provision.data.planning.restore import RestoreRequest
     from provision.machines.store import ClusterStore
 
     options, is_partial = settings(ctx), service is not None or volume is not None
@@ -250,7 +250,7 @@ def restore(
             raise UsageError(
                 "the name to restore is empty", hint="give --service or --volume a name"
             )
-        request = Request(service, volume, origin, node)
+        request = RestoreRequest(service, volume, origin, node)
         with open_target(ctx) as target:
             commands.restore_data(target, place, named, request, consent(yes=yes))
         click.echo(f"restored {volume or f'the data of {service}'}")

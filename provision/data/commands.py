@@ -24,10 +24,10 @@ from provision.data.inventory import retention, silent_nodes
 from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.planning import move
 from provision.data.planning.backup import inventory, plan_backup
-from provision.data.planning.placement import Plan
-from provision.data.planning.restore import Request, gaps, plan_restore, select
+from provision.data.planning.placement import DataPlan
+from provision.data.planning.restore import RestoreRequest, gaps, plan_restore, select
 from provision.data.restic import Repository, RepositoryError, needs_creation
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.data.steps.expiry import Expire
 from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
@@ -75,7 +75,11 @@ def take_backup(
 
 
 def restore_data(
-    target: Target, repository: Repository, named: str | None, request: Request, consent: Consent
+    target: Target,
+    repository: Repository,
+    named: str | None,
+    request: RestoreRequest,
+    consent: Consent,
 ) -> None:
     """Restore the data of a service or volume in a running cluster."""
     steps = partial(restore, repository=repository, named=named, request=request)
@@ -124,7 +128,7 @@ def back_up(
     return steps, items
 
 
-def _without_suspicions(backup: BackupRun, snapshot: Snapshot, items: list[Item]) -> list[Item]:
+def _without_suspicions(backup: BackupRun, snapshot: DataSnapshot, items: list[Item]) -> list[Item]:
     """Consult the previous backup about silent nodes, because Swarm soon forgets their tasks."""
     if not any(silent_nodes.is_suspected(snapshot, item) for item in items):
         return items
@@ -138,7 +142,7 @@ def _without_suspicions(backup: BackupRun, snapshot: Snapshot, items: list[Item]
 
 
 def restore(
-    operation: Operation, repository: Repository, named: str | None, request: Request
+    operation: Operation, repository: Repository, named: str | None, request: RestoreRequest
 ) -> list[Step[Operation]]:
     """Return the steps that restore data from the named backup, or the latest one that has it."""
     cluster, snapshot = operation.cluster, observe.observe(operation)
@@ -165,7 +169,7 @@ def restore(
     return _planned(operation, snapshot, planner, Effect(Verb.REPLACE, Kind.PART, f"the {request}"))
 
 
-def _concerns(item: Item, request: Request) -> bool:
+def _concerns(item: Item, request: RestoreRequest) -> bool:
     is_data = item.kind in ("volume", "folder") and request.matches(item.name)
     is_of_service = request.service in (None, *item.users)
     return is_data and is_of_service and request.origin in (None, item.node)
@@ -173,10 +177,10 @@ def _concerns(item: Item, request: Request) -> bool:
 
 def _latest(
     operation: Operation,
-    snapshot: Snapshot,
+    snapshot: DataSnapshot,
     repository: Repository,
     named: str | None,
-    request: Request,
+    request: RestoreRequest,
 ) -> Backup:
     names, partial_ids = set[str](), []
     wanted = request.volume or request.service or ""
@@ -230,7 +234,10 @@ def rehoming(
 
 
 def _planned(
-    operation: Operation, snapshot: Snapshot, planner: Callable[[Snapshot], Plan], *overall: Effect
+    operation: Operation,
+    snapshot: DataSnapshot,
+    planner: Callable[[DataSnapshot], DataPlan],
+    *overall: Effect,
 ) -> list[Step[Operation]]:
     """Plan twice, because only the files that get out of use are worth measuring."""
     snapshot = with_images(operation, snapshot)

@@ -11,7 +11,7 @@ from provision.cluster.connections.engines import engine_of
 from provision.cluster.images.availability import Fault, Resolved, ask_registry
 from provision.cluster.steps.operation import Operation
 from provision.data.inventory.images import references
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.errors import ProvisionError
 from provision.stacks.image_lookup import read_images
 from provision.stacks.snapshot import Image
@@ -19,7 +19,7 @@ from provision.stacks.specs import repository, short_name
 from provision.threads import ThreadPool
 
 
-def with_images(operation: Operation, snapshot: Snapshot) -> Snapshot:
+def with_images(operation: Operation, snapshot: DataSnapshot) -> DataSnapshot:
     """Add the images of all services and releases."""
     wanted = references(snapshot)
 
@@ -38,7 +38,7 @@ def with_images(operation: Operation, snapshot: Snapshot) -> Snapshot:
     return replace(snapshot, images=images, copies=copies)
 
 
-def with_registries(operation: Operation, snapshot: Snapshot) -> Snapshot:
+def with_registries(operation: Operation, snapshot: DataSnapshot) -> DataSnapshot:
     """Ask the registries without a login, which may have expired when the backup is needed."""
     pulled = {
         name: holders

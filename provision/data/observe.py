@@ -22,7 +22,13 @@ from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.cluster.connections.engines import engine_of
 from provision.cluster.steps.operation import Operation
 from provision.data.inventory.mounts import can_be_saved
-from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts, included_targets, source_of
+from provision.data.snapshot import (
+    INCLUDE,
+    DataSnapshot,
+    declared_mounts,
+    included_targets,
+    source_of,
+)
 from provision.errors import ProvisionError
 from provision.stacks.observe import has_files, read_container
 from provision.stacks.planning.volumes import holds_data, is_above_data, kept_name
@@ -42,7 +48,7 @@ from provision.stacks.specs import (
 from provision.stacks.steps.data import KeepOptions, KeepVolume
 
 
-def observe_swarm(operation: Operation) -> Snapshot:
+def observe_swarm(operation: Operation) -> DataSnapshot:
     """Return what a manager knows."""
     view = operation.view
     engine = view.engine(answering_manager(view), "read the swarm's services")
@@ -50,7 +56,7 @@ def observe_swarm(operation: Operation) -> Snapshot:
     services = rows_of(reader.services())
     configs = engine.get("/configs")
     encryption = engine.get("/swarm")["Spec"].get("EncryptionConfig") or {}
-    return Snapshot(
+    return DataSnapshot(
         homes.Layout.of(view.nodes, services, rows_of(reader.nodes()), configs),
         [node.name for node in sorted(view.nodes, key=lambda node: node.swarm != "manager")],
         [node.name for node in view.managers],
@@ -61,7 +67,7 @@ def observe_swarm(operation: Operation) -> Snapshot:
     )
 
 
-def observe(operation: Operation) -> Snapshot:
+def observe(operation: Operation) -> DataSnapshot:
     """Return the swarm with the containers, volumes and folders of all nodes that answer."""
     swarm, view = observe_swarm(operation), operation.view
     known = {source for home in swarm.layout.records.values() for source in home.data}
@@ -118,7 +124,7 @@ def _image_fills(operation: Operation, container: Container, target: str) -> boo
     return False
 
 
-def _with_real_options(snapshot: Snapshot) -> Snapshot:
+def _with_real_options(snapshot: DataSnapshot) -> DataSnapshot:
     """Show each service with the options that its volumes have, which Docker never changes."""
     specs, steps = dict(snapshot.specs), {name: list(own) for name, own in snapshot.unnamed.items()}
     for name, spec in snapshot.specs.items():
@@ -134,7 +140,9 @@ def _with_real_options(snapshot: Snapshot) -> Snapshot:
     return replace(snapshot, layout=snapshot.layout.with_specs(specs), unnamed=steps)
 
 
-def _real_mounts(snapshot: Snapshot, spec: Row, nodes: Collection[str]) -> Iterator[KeepOptions]:
+def _real_mounts(
+    snapshot: DataSnapshot, spec: Row, nodes: Collection[str]
+) -> Iterator[KeepOptions]:
     """Yield a step for each volume that leads elsewhere than a service says, on all its nodes."""
     for mount in (mount for mount in named_volumes(spec) if not is_external(mount)):
         name = mount["Source"]
@@ -157,7 +165,9 @@ def _real_mounts(snapshot: Snapshot, spec: Row, nodes: Collection[str]) -> Itera
         yield KeepOptions(min(nodes), name, name, {}, mount["Target"], real)
 
 
-def _with_names(snapshot: Snapshot, image_fills: Callable[[Container, str], bool]) -> Snapshot:
+def _with_names(
+    snapshot: DataSnapshot, image_fills: Callable[[Container, str], bool]
+) -> DataSnapshot:
     """Show the anonymous volumes that hold the data of single replicas as named ones."""
     specs = {name: copy.deepcopy(dict(spec)) for name, spec in snapshot.specs.items()}
     copies = {node: dict(own) for node, own in snapshot.copies.items()}
@@ -202,8 +212,8 @@ def _with_names(snapshot: Snapshot, image_fills: Callable[[Container, str], bool
 
 
 def with_copies(
-    operation: Operation, snapshot: Snapshot, sources: Collection[str], *, measure: bool = False
-) -> Snapshot:
+    operation: Operation, snapshot: DataSnapshot, sources: Collection[str], *, measure: bool = False
+) -> DataSnapshot:
     """Add further sources, or the sizes of known ones."""
     sources = {*sources} - {step.name for steps in snapshot.unnamed.values() for step in steps}
     if not sources:

@@ -26,7 +26,7 @@ INCLUDE = "provision.backup"
 
 
 @dataclass(frozen=True)
-class Snapshot:
+class DataSnapshot:
     """The swarm's services, and what the nodes that answer have.
 
     Parameters:

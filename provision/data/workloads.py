@@ -27,7 +27,7 @@ from provision.cluster.swarm.restore_steps import EndRestore
 from provision.data.contents import Backup, Part, Result
 from provision.data.observe import observe, observe_swarm
 from provision.data.planning.placement import data_effect
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.data.steps.images import LoadImages, use_saved_images
 from provision.data.steps.placing import SetHomes, Switch, Tie, Unpack, add_mounts
 from provision.data.steps.waiting import SWAP_HINT, swapped_replicas
@@ -234,7 +234,7 @@ class Workloads:
             operation.progress(clean(Notice.warning(f"{line}; {SWAP_HINT}")))
         return [service for service in startup.expected if service not in warnings]
 
-    def _expected_services(self, swarm: Snapshot) -> list[str]:
+    def _expected_services(self, swarm: DataSnapshot) -> list[str]:
         """Return the services that have to run after the rebuild."""
         # A backup of 0.5.0 does not say which services ran, so all of them count.
         ran_at_backup = self._manifest.get("healthy", swarm.specs)
@@ -277,7 +277,7 @@ class Workloads:
                 warnings[service] = f"{failure}; it may not have run at the backup"
         return warnings
 
-    def _start_error(self, swarm: Snapshot, services: Sequence[str]) -> MachineError:
+    def _start_error(self, swarm: DataSnapshot, services: Sequence[str]) -> MachineError:
         failures = [clean(self._describe_failure(swarm, service)) for service in services]
         lines = "".join(f"\n  {failure}" for failure in failures)
         return MachineError(
@@ -285,7 +285,7 @@ class Workloads:
             hint=f"run `provision docker service logs {services[0]}`, and correct the cause",
         )
 
-    def _describe_failure(self, swarm: Snapshot, service: str) -> str:
+    def _describe_failure(self, swarm: DataSnapshot, service: str) -> str:
         """Return a line with a service's latest error, and with what the backup lacks of it."""
         tasks = sorted(_tasks_of(swarm, service), key=lambda task: task["CreatedAt"])
         error = latest_error(tasks) or "it does not become healthy"
@@ -309,7 +309,7 @@ class _Startup:
             of a shorter wait.
     """
 
-    swarm: Snapshot
+    swarm: DataSnapshot
     expected: Sequence[str]
     unstable: Sequence[str]
     early_tasks: Collection[str]
@@ -322,7 +322,7 @@ class _Stability:
         self._task_ids: dict[str, set[str]] = {}
         self._unchanged_since: dict[str, float] = {}
 
-    def record(self, swarm: Snapshot, service: str, now: float) -> None:
+    def record(self, swarm: DataSnapshot, service: str, now: float) -> None:
         """Restart a service's clock if it lacks replicas, or if its running tasks have changed."""
         health = swarm.health[service]
         task_ids = {task["ID"] for task in health.running}
@@ -367,7 +367,7 @@ def _with_new_hosts(spec: Spec, new_hosts: Mapping[str, str]) -> Spec:
     return spec
 
 
-def _is_starting(swarm: Snapshot, service: str, early_tasks: Collection[str]) -> bool:
+def _is_starting(swarm: DataSnapshot, service: str, early_tasks: Collection[str]) -> bool:
     """Return whether each replica has a task on a node, and has not got another one lately.
 
     ``Health.failed`` cannot tell, because the tasks on the old nodes have all ended.
@@ -381,6 +381,6 @@ def _is_starting(swarm: Snapshot, service: str, early_tasks: Collection[str]) ->
     return replicas > 0 and len(tasks) >= replicas
 
 
-def _tasks_of(swarm: Snapshot, service: str) -> list[Row]:
+def _tasks_of(swarm: DataSnapshot, service: str) -> list[Row]:
     (service_id,) = (row["ID"] for row in swarm.services if row["Spec"]["Name"] == service)
     return [task for task in swarm.tasks if task["ServiceID"] == service_id]

@@ -10,9 +10,9 @@ from provision.cluster.placement import rules
 from provision.cluster.steps.operation import Operation
 from provision.data import commands
 from provision.data.contents import Backup, Part
-from provision.data.planning.restore import Request
+from provision.data.planning.restore import RestoreRequest
 from provision.data.restic import Repository
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.data.steps.placing import Unpack
 from provision.data.steps.saving import BackupRun
 from provision.old_names.steps import FunctionStep, bound
@@ -39,7 +39,9 @@ def steps(
     volume: str | None,
     node: str | None,
 ) -> list[FunctionStep]:
-    planned = commands.restore(operation, repository, named, Request(service, volume, None, node))
+    planned = commands.restore(
+        operation, repository, named, RestoreRequest(service, volume, None, node)
+    )
     return [bound(step, operation) for step in planned]
 
 
@@ -52,7 +54,7 @@ def unpack(
 def places(homes: Homes) -> dict[str, Home]:
     reader = SwarmReader(homes.engine)
     services = [service.row for service in reader.services() if service.name in homes.specs]
-    return Snapshot(homes, (), (), services, rows_of(reader.tasks())).places
+    return DataSnapshot(homes, (), (), services, rows_of(reader.tasks())).places
 
 
 def candidates(homes: Homes, specs: Collection[Spec], planned: Collection[str] = ()) -> list[str]:

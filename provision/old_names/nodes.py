@@ -19,13 +19,13 @@ from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.machine_steps import Start
 from provision.cluster.nodes.observe import observe, observe_member
 from provision.cluster.nodes.planning import (
-    Request,
+    MembershipRequest,
     plan_availability,
     plan_labels,
     plan_membership,
     plan_stop,
 )
-from provision.cluster.nodes.snapshot import ClusterState, Snapshot
+from provision.cluster.nodes.snapshot import ClusterState, NodesSnapshot
 from provision.cluster.nodes.steps import Drain, Leave
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.consent import Consent
@@ -66,19 +66,22 @@ def promote(operation: Operation, node: Node) -> None:
 
 def demote(operation: Operation, node: Node, *, force: bool = False) -> None:
     run_actions(
-        operation, membership_plan(operation, Request(demoted=[node.name], force_cost=force))
+        operation,
+        membership_plan(operation, MembershipRequest(demoted=[node.name], force_cost=force)),
     )
 
 
 def reduce(operation: Operation, **request: Any) -> None:
-    run_actions(operation, membership_plan(operation, Request(**request, force_cost=True)))
+    run_actions(
+        operation, membership_plan(operation, MembershipRequest(**request, force_cost=True))
+    )
 
 
 def remove(
     operation: Operation, node: Node, *, consent: Consent | None = None, **request: Any
 ) -> None:
     request["force_cost"] = request.get("force") or request.get("force_cost")
-    plan = membership_plan(operation, Request(removed=[node.name], **request))
+    plan = membership_plan(operation, MembershipRequest(removed=[node.name], **request))
     steps = [bound(action, operation, f"Remove {node.name}?") for action in plan]
     carry_out(steps, consent or Consent(yes=True))
 
@@ -87,7 +90,7 @@ def remove_from_clusters(
     operation: Operation, node: Node, *, approve: Callable[[], None] = lambda: None, **request: Any
 ) -> ClusterState:
     snapshot = observe(operation, [node.name])
-    plan = plan_membership(snapshot, Request(removed=[node.name], **request))
+    plan = plan_membership(snapshot, MembershipRequest(removed=[node.name], **request))
     approve()
     run_actions(operation, [action for action in plan if isinstance(action, Drain | Leave)])
     return snapshot.state
@@ -104,7 +107,7 @@ def removal_steps(
 ) -> list[FunctionStep]:
     moves = evacuation(operation, node, wait, removed=True) if move_data else []
     moved = [effect for step in moves for effect in step.effects()]
-    request = Request(
+    request = MembershipRequest(
         removed=[node.name], force=force, force_cost=force or force_cost, wait=wait, moves=moved
     )
     plan = membership_plan(operation, request)
@@ -115,7 +118,7 @@ def removal_steps(
 
 
 def demotion(operation: Operation, node: Node, *, force: bool) -> FunctionStep:
-    plan = membership_plan(operation, Request(demoted=[node.name], force_cost=force))
+    plan = membership_plan(operation, MembershipRequest(demoted=[node.name], force_cost=force))
     for cost in plan[0].details():
         operation.progress(cost)
     return function_step(plan[0].describe(), partial(run_actions, operation, plan))
@@ -176,7 +179,7 @@ def begin_outage(operation: Operation, survey: Survey, names: Collection[str]) -
     declaration = replace(
         declaration, nodes=tuple(replace(node, driver="") for node in declaration.nodes)
     )
-    *pins, stop = plan_stop(Snapshot(declaration, survey), list(names))
+    *pins, stop = plan_stop(NodesSnapshot(declaration, survey), list(names))
     for warning in stop.details():
         operation.progress(clean(warning))
     run_actions(operation, pins)

@@ -18,7 +18,7 @@ from provision.cluster.consul import rotate as consul_rotate
 from provision.cluster.nodes import upgrade as node_upgrade
 from provision.cluster.nodes import upgrade_plan
 from provision.cluster.nodes.membership import observe_membership
-from provision.cluster.nodes.planning import Request, plan_membership
+from provision.cluster.nodes.planning import MembershipRequest, plan_membership
 from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook
 from provision.cluster.steps.operation import ConsulOperation, Operation
 from provision.cluster.steps.step import Step
@@ -111,7 +111,7 @@ def system_steps(
     return upgrade_plan.plan(snapshot.cluster, snapshot.systems, snapshot.failing, playbook)
 
 
-def membership_plan(operation: Operation, request: Request) -> Steps:
+def membership_plan(operation: Operation, request: MembershipRequest) -> Steps:
     return plan_membership(observe_membership(operation, request), request)
 
 

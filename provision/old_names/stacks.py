@@ -33,9 +33,9 @@ from provision.stacks.commands import Progress
 from provision.stacks.executor import execute
 from provision.stacks.observe import observe
 from provision.stacks.planning.images import Images, written_name
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.releases import Release
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, image_of, stack_of
 from provision.stacks.steps.images import NameImage
 from provision.stacks.steps.objects import REMOVAL_TIMEOUT
@@ -160,7 +160,7 @@ class Versions:
         """Return the stack with the tags of its builds."""
         prepared = replace(stack, services=[])
 
-        def choose(plan: Plan, images: Images) -> None:
+        def choose(plan: StackPlan, images: Images) -> None:
             prepared.services[:] = copy.deepcopy(stack.services)
             images.choose(prepared.services)
             plan.steps += images.deliveries(prepared.services)
@@ -171,7 +171,7 @@ class Versions:
     def restore(self, stack: Stack) -> None:
         """Bring a release's builds to the nodes. Raises TaskFailed if one is lost."""
 
-        def deliver(plan: Plan, images: Images) -> None:
+        def deliver(plan: StackPlan, images: Images) -> None:
             for version in _builds(stack.services):
                 if not plan.snapshot.images.get(version):
                     raise TaskFailed(f"no node has the build {version} any more")
@@ -186,13 +186,15 @@ class Versions:
             stack = Stack(stack_of(specs[0]), [], [], [], [], [])
             self._execute(stack, {}, lambda plan, _: plan.steps.extend(steps))
 
-    def _execute(self, stack: Stack, built: Built, fill: Callable[[Plan, Images], None]) -> None:
+    def _execute(
+        self, stack: Stack, built: Built, fill: Callable[[StackPlan, Images], None]
+    ) -> None:
         contents = {image: min(s.images.values()) if s else "new" for image, s in built.items()}
         sources = {tag: source for source in built.values() if source for tag in source.images}
-        wanted = request.Request(stack, self.options, built=contents)
+        wanted = request.StackRequest(stack, self.options, built=contents)
 
-        def planner(snapshot: Snapshot) -> Plan:
-            plan = Plan(snapshot)
+        def planner(snapshot: StackSnapshot) -> StackPlan:
+            plan = StackPlan(snapshot)
             fill(plan, Images(plan, wanted))
             return plan
 

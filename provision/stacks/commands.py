@@ -26,8 +26,8 @@ from provision.stacks.mounted_files import read_paths
 from provision.stacks.observe import observe, observe_builds
 from provision.stacks.planning import deployment, removal, rollback
 from provision.stacks.releases import Release
-from provision.stacks.request import DeployOptions, Request
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.request import DeployOptions, StackRequest
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, image_of
 from provision.stacks.steps.images import RemoveImage
 
@@ -49,7 +49,9 @@ def deploy(
     """
     built, hide = built or {}, stack.confidential.hide
     contents = {image: min(s.images.values()) if s else "new" for image, s in built.items()}
-    request = Request(stack, options, read_paths(stack), contents, _logins(stack.services, options))
+    request = StackRequest(
+        stack, options, read_paths(stack), contents, _logins(stack.services, options)
+    )
     try:
         plan = execute(
             cluster,
@@ -85,9 +87,9 @@ def roll_back(
         runs_jobs: run the release's jobs again. An old migration may not fit a newer database.
     """
 
-    def request(snapshot: Snapshot) -> Request:
+    def request(snapshot: StackSnapshot) -> StackRequest:
         stack = rollback.stack_of(name, rollback.choose(snapshot, number), runs_jobs=runs_jobs)
-        return Request(
+        return StackRequest(
             stack, replace(options, prune=False), logins=_logins(stack.services, options)
         )
 
@@ -114,7 +116,7 @@ def remove_stacks(
 
 def remove_stack(cluster: Cluster, name: str, progress: Progress, *, check: bool = False) -> bool:
     """Remove a stack, wait until its last task has stopped, and return whether it existed."""
-    request = Request(Stack(name, [], [], [], [], []), DeployOptions(check))
+    request = StackRequest(Stack(name, [], [], [], [], []), DeployOptions(check))
     look, planner = (
         partial(observe, request=request),
         partial(removal.plan_removal, request=request),

@@ -18,10 +18,10 @@ from provision.errors import TaskFailed
 from provision.notices import Notice
 from provision.stacks import observe
 from provision.stacks.nodes import Nodes
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.releases import History
 from provision.stacks.request import DeployOptions
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import StackSnapshot
 from provision.terminal import clean
 from provision.transport.pool import SessionPool
 
@@ -29,13 +29,13 @@ from provision.transport.pool import SessionPool
 def execute(
     cluster: Cluster,
     stack: str,
-    look: Callable[[Nodes, Snapshot], Snapshot],
-    planner: Callable[[Snapshot], Plan],
+    look: Callable[[Nodes, StackSnapshot], StackSnapshot],
+    planner: Callable[[StackSnapshot], StackPlan],
     options: DeployOptions,
     progress: Callable[[str], None],
     builds: Mapping[str, ImageSource] | None = None,
     warn: Callable[[str], None] | None = None,
-) -> Plan:
+) -> StackPlan:
     """Run a command's plan, or print it in a dry run, and return it.
 
     Parameters:
@@ -88,7 +88,7 @@ def execute(
     return plan
 
 
-def _guard(cluster: Cluster, plan: Plan) -> None:
+def _guard(cluster: Cluster, plan: StackPlan) -> None:
     """Refuse to wipe out a stack of another project's cluster, and warn of lesser removals.
 
     An application is often deployed from another repository than that of its cluster.
@@ -102,7 +102,7 @@ def _guard(cluster: Cluster, plan: Plan) -> None:
         warn_of(selection, other)
 
 
-def _run(nodes: Nodes, plan: Plan) -> None:
+def _run(nodes: Nodes, plan: StackPlan) -> None:
     try:
         for step in plan.steps:
             step.run(nodes)

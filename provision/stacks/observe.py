@@ -39,7 +39,7 @@ from provision.stacks.image_lookup import (
 )
 from provision.stacks.nodes import Nodes
 from provision.stacks.project import STDIN
-from provision.stacks.request import Request
+from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import (
     AskFiles,
     AskImage,
@@ -52,14 +52,14 @@ from provision.stacks.snapshot import (
     Mount,
     Program,
     Question,
-    Snapshot,
+    StackSnapshot,
 )
 from provision.stacks.specs import Row, binds, image_of, mounts, repository, stack_folder
 from provision.threads import ThreadPool
 from provision.verify.checks import services
 
 
-def observe_swarm(nodes: Nodes) -> Snapshot:
+def observe_swarm(nodes: Nodes) -> StackSnapshot:
     """Return what a manager knows. Raises ModuleFailed."""
     manager = nodes.manager
     reader = SwarmReader(manager)
@@ -70,10 +70,10 @@ def observe_swarm(nodes: Nodes) -> Snapshot:
     layout = homes.Layout.of(
         nodes.cluster.nodes, objects.services, rows_of(reader.nodes()), objects.configs
     )
-    return Snapshot(nodes.stack, objects, rows_of(reader.tasks()), layout)
+    return StackSnapshot(nodes.stack, objects, rows_of(reader.tasks()), layout)
 
 
-def observe(nodes: Nodes, swarm: Snapshot, request: Request) -> Snapshot:
+def observe(nodes: Nodes, swarm: StackSnapshot, request: StackRequest) -> StackSnapshot:
     """Add what the nodes have of the running and of the requested services."""
     snapshot, stack = _with_containers(nodes, swarm), request.stack
     snapshot = replace(snapshot, volumes=nodes.ask_engines(_volumes))
@@ -106,7 +106,7 @@ def observe(nodes: Nodes, swarm: Snapshot, request: Request) -> Snapshot:
     )
 
 
-def observe_builds(nodes: Nodes, swarm: Snapshot) -> Snapshot:
+def observe_builds(nodes: Nodes, swarm: StackSnapshot) -> StackSnapshot:
     """Add the containers, and all images from the repositories that a stack uses."""
     names = [image for release in swarm.releases.by_id.values() for image in release.images]
     repositories = set(map(repository, (*names, *map(image_of, swarm.live.values()))))
@@ -116,7 +116,7 @@ def observe_builds(nodes: Nodes, swarm: Snapshot) -> Snapshot:
     return replace(_with_containers(nodes, swarm), images=images)
 
 
-def _with_containers(nodes: Nodes, swarm: Snapshot) -> Snapshot:
+def _with_containers(nodes: Nodes, swarm: StackSnapshot) -> StackSnapshot:
     rows = nodes.ask_engines(lambda e: (e.get("/info"), e.get("/containers/json", {"all": True})))
     return replace(
         swarm,
@@ -155,7 +155,7 @@ def read_container(node: str, row: Row, source: Callable[[str], str] = str) -> C
     )
 
 
-def _copies(nodes: Nodes, snapshot: Snapshot, request: Request) -> homes.Copies:
+def _copies(nodes: Nodes, snapshot: StackSnapshot, request: StackRequest) -> homes.Copies:
     """Examine all data that the stack has, had or wants. Only unplaced copies are measured."""
     layout, specs = snapshot.layout, [*request.stack.services, *snapshot.running.values()]
     own = {source for spec in specs for source in homes.data_of(spec)}
@@ -194,7 +194,7 @@ def _copies(nodes: Nodes, snapshot: Snapshot, request: Request) -> homes.Copies:
     return {node: {**rows, **measured.get(node, {})} for node, rows in copies.items()}
 
 
-def _paths(nodes: Nodes, request: Request) -> dict[str, set[str]]:
+def _paths(nodes: Nodes, request: StackRequest) -> dict[str, set[str]]:
     rows = [mount for spec in request.stack.services for mount in binds(spec)]
     paths = {path for m in rows for path in (m["Source"], m.get(EARLIER_SOURCE)) if path}
     for name, path in request.paths.items():

@@ -63,7 +63,7 @@ class ProjectPath:
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class StackRequest:
     """A stack to deploy.
 
     Parameters:

@@ -152,7 +152,7 @@ Question = AskRegistry | AskImage | AskFiles | AskOpenFiles | AskLockFiles | Ask
 
 
 @dataclass(frozen=True)
-class Snapshot:
+class StackSnapshot:
     """The swarm's objects, and what the nodes that answer have.
 
     Parameters:

@@ -13,9 +13,9 @@ from provision.compose.conflicts import SwarmObjects
 from provision.compose.stack import Stack
 from provision.data import snapshot as data
 from provision.stacks import snapshot as stacks
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.releases import Release
-from provision.stacks.request import DeployOptions, Request
+from provision.stacks.request import DeployOptions, StackRequest
 
 OF_STACK = {"com.docker.stack.namespace": "st"}
 DISPOSABLE = {"provision.data": "disposable"}
@@ -66,7 +66,7 @@ def spec(name, *mounts, replicas=1, labels=(), where=(), ports=(), top=(), task=
 
 def request(*specs, dependencies=(), paths=(), built=(), logins=(), files=(), **options):
     stack = Stack("st", [], [], [], list(specs), [], dependencies=dict(dependencies), files=files)
-    return Request(stack, DeployOptions(**options), dict(paths), dict(built), logins)
+    return StackRequest(stack, DeployOptions(**options), dict(paths), dict(built), logins)
 
 
 def only(steps, kind):
@@ -197,7 +197,7 @@ class PlainSwarm:
 
     def for_data(self, **facts):
         known = self._facts() | {"nodes": list(self.nodes), "services": self._services()}
-        return data.Snapshot(**known | facts)
+        return data.DataSnapshot(**known | facts)
 
     def for_stack(self, networks=(), **facts):
         """Return the snapshot of the stack ``st``."""
@@ -207,7 +207,7 @@ class PlainSwarm:
             "silent": [node for node in self.nodes if node not in self.copies],
             "paths": {node: [s for s in own if s[0] == "/"] for node, own in self.copies.items()},
         }
-        return stacks.Snapshot("st", **known | facts)
+        return stacks.StackSnapshot("st", **known | facts)
 
     def plan(self, **facts):
-        return Plan(self.for_stack(**facts))
+        return StackPlan(self.for_stack(**facts))

@@ -82,7 +82,7 @@ def install_prometheus(target: Target, node: str | None) -> Node:
 
 
 @dataclass(frozen=True, slots=True)
-class Snapshot:
+class MonitoringSnapshot:
     """A cluster before the installation.
 
     Parameters:
@@ -96,7 +96,7 @@ class Snapshot:
     survey: Survey
 
 
-def observe(operation: Operation, node: str | None) -> Snapshot:
+def observe(operation: Operation, node: str | None) -> MonitoringSnapshot:
     """Find the node for Prometheus, and the Engines whose settings change.
 
     Raises:
@@ -113,10 +113,10 @@ def observe(operation: Operation, node: str | None) -> Snapshot:
     if any(answer.docker.get("conflicts") for answer in survey.nodes.values()):
         docker.refuse(monitored, survey)
     previous = str(_read_variables(cluster.store).get("monitoring_host") or "")
-    return Snapshot(host, previous, has_consul, survey)
+    return MonitoringSnapshot(host, previous, has_consul, survey)
 
 
-def plan(snapshot: Snapshot) -> list[Step[Operation]]:
+def plan(snapshot: MonitoringSnapshot) -> list[Step[Operation]]:
     host, previous = snapshot.host, snapshot.previous
     expected = expected_restarts.restarts(snapshot.survey, everywhere=not previous)
     if previous and previous != host.name:

@@ -21,8 +21,8 @@ from provision.cluster.nodes import upgrade_plan
 from provision.cluster.nodes.membership import observe_membership
 from provision.cluster.nodes.observe import observe_member
 from provision.cluster.nodes.planning import (
-    Plan,
-    Request,
+    MembershipRequest,
+    NodesPlan,
     plan_availability,
     plan_labels,
     plan_membership,
@@ -73,7 +73,7 @@ def set_availability(
 def label(target: Target, node: str, labels: Mapping[str, str], removed: Sequence[str]) -> None:
     """Set and remove swarm labels of a node."""
 
-    def steps(operation: Operation, name: str) -> Plan:
+    def steps(operation: Operation, name: str) -> NodesPlan:
         return plan_labels(observe_member(operation, name), name, labels, removed)
 
     _change(target, node, steps)
@@ -82,8 +82,8 @@ def label(target: Target, node: str, labels: Mapping[str, str], removed: Sequenc
 def promote(target: Target, node: str) -> None:
     """Make a node a swarm manager and Consul server."""
 
-    def steps(operation: Operation, name: str) -> Plan:
-        request = Request(promoted=[name])
+    def steps(operation: Operation, name: str) -> NodesPlan:
+        request = MembershipRequest(promoted=[name])
         return plan_membership(observe_membership(operation, request), request)
 
     _change(target, node, steps)
@@ -92,8 +92,8 @@ def promote(target: Target, node: str) -> None:
 def demote(target: Target, node: str, *, force: bool) -> None:
     """Make a node a swarm worker and Consul client, with ``force`` at the cost of tolerance."""
 
-    def steps(operation: Operation, name: str) -> Plan:
-        request = Request(demoted=[name], force_cost=force)
+    def steps(operation: Operation, name: str) -> NodesPlan:
+        request = MembershipRequest(demoted=[name], force_cost=force)
         return plan_membership(observe_membership(operation, request), request)
 
     _change(target, node, steps)
@@ -124,7 +124,7 @@ def remove(
                 "its volumes."
             )
         moves = evacuation(operation, found, wait, removed=True) if evacuation else []
-        request = Request(
+        request = MembershipRequest(
             removed=[found.name], force=force, force_cost=force, wait=wait, moves=_effects(moves)
         )
         snapshot = observe_membership(operation, request)
@@ -189,7 +189,7 @@ def _play(playbook: OwnPlaybook, cluster: Cluster, name: str) -> int:
         return playbook.play(cluster, name)
 
 
-def _change(target: Target, node: str, steps: Callable[[Operation, str], Plan]) -> None:
+def _change(target: Target, node: str, steps: Callable[[Operation, str], NodesPlan]) -> None:
     """Run the steps for one node. They need approval only on a terminal."""
 
     def approvable(operation: Operation) -> list[Step[Operation]]:

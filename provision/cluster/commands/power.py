@@ -16,7 +16,7 @@ from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.machine_steps import Start
 from provision.cluster.nodes.planning import plan_stop
-from provision.cluster.nodes.snapshot import Snapshot
+from provision.cluster.nodes.snapshot import NodesSnapshot
 from provision.cluster.placement import pins, rejoin
 from provision.cluster.steps import late_lock, ownership
 from provision.cluster.steps.consent import Consent
@@ -84,7 +84,7 @@ def stop(
         ]
         if not names:
             return []
-        snapshot = Snapshot(execution.cluster.declaration, execution.survey_with(names))
+        snapshot = NodesSnapshot(execution.cluster.declaration, execution.survey_with(names))
         *pinning, stop = plan_stop(snapshot, names)
         return [*pinning, Phase("Machines", [stop], f"{len(names)} stopped")]
 

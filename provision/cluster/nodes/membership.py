@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from provision.cluster.inventories.roles import refuse_demotion, refuse_promotion, refuse_succession
 from provision.cluster.nodes.observe import observe
-from provision.cluster.nodes.planning import Request
-from provision.cluster.nodes.snapshot import Snapshot
+from provision.cluster.nodes.planning import MembershipRequest
+from provision.cluster.nodes.snapshot import NodesSnapshot
 from provision.cluster.steps.operation import Operation
 
 
-def observe_membership(operation: Operation, request: Request) -> Snapshot:
+def observe_membership(operation: Operation, request: MembershipRequest) -> NodesSnapshot:
     """Return what ``plan_membership`` needs. Raises UsageError if an inventory objects."""
     store, declaration = operation.cluster.store, operation.cluster.declaration
     for name in request.promoted:

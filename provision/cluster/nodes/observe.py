@@ -10,7 +10,7 @@ from provision.access.swarm import answering_manager, member, members
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.nodes.data import saved_volumes
-from provision.cluster.nodes.snapshot import ClusterState, Snapshot
+from provision.cluster.nodes.snapshot import ClusterState, NodesSnapshot
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.look import look, look_at_machines, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
@@ -21,14 +21,14 @@ from provision.machines.driver import MachineState
 from provision.transport.session import Sessions
 
 
-def observe(operation: Operation, names: Collection[str]) -> Snapshot:
+def observe(operation: Operation, names: Collection[str]) -> NodesSnapshot:
     """Return both quorums, and what some nodes hold. The errors are those of ``cluster_state``."""
     cluster, view, state = operation.cluster, operation.view, cluster_state(operation)
     machines = [m for m in cluster.driver.machines(cluster.spec) if m.name in cluster.endpoints]
     existing = {machine.name for machine in machines if machine.name in names}
     findings = view.for_each([n for n in view.nodes if n.name in existing], view.check_connection)
     off = (MachineState.STOPPED, MachineState.ABSENT)
-    return Snapshot(
+    return NodesSnapshot(
         cluster.declaration,
         look_at_machines(cluster, operation.sessions, parts=["engine"], disks=names),
         state,
@@ -39,11 +39,13 @@ def observe(operation: Operation, names: Collection[str]) -> Snapshot:
     )
 
 
-def observe_member(operation: Operation, name: str) -> Snapshot:
+def observe_member(operation: Operation, name: str) -> NodesSnapshot:
     """Return one node of the swarm, whatever Consul's state. Raises UsageError if it is none."""
     manager = answering_manager(operation.view)
     state = ClusterState([member(operation.view, manager, name)], None)
-    return Snapshot(operation.cluster.declaration, look_at(operation, [name, manager.name]), state)
+    return NodesSnapshot(
+        operation.cluster.declaration, look_at(operation, [name, manager.name]), state
+    )
 
 
 def contents(

@@ -14,7 +14,7 @@ from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import Quorum, require_without
 from provision.cluster.nodes import steps
 from provision.cluster.nodes.machine_steps import Destroy, Forget, Release, RemoveCluster, Stop
-from provision.cluster.nodes.snapshot import Snapshot
+from provision.cluster.nodes.snapshot import NodesSnapshot
 from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
@@ -28,7 +28,7 @@ from provision.cluster.swarm.restart_steps import FinishRestarts
 from provision.errors import MachineError, UsageError
 from provision.notices import Notice
 
-Plan = list[Step[Operation]]
+NodesPlan = list[Step[Operation]]
 
 CANCEL_HINT = (
     "the node still has its data, but may be drained; run the same command again, or `provision "
@@ -37,7 +37,7 @@ CANCEL_HINT = (
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class MembershipRequest:
     """New roles and removals. Managers are also Consul servers, so both quorums change together.
 
     Parameters:
@@ -57,8 +57,8 @@ class Request:
 
 
 def plan_availability(
-    snapshot: Snapshot, name: str, value: str, wait: float | None, moves: Sequence[Effect] = ()
-) -> Plan:
+    snapshot: NodesSnapshot, name: str, value: str, wait: float | None, moves: Sequence[Effect] = ()
+) -> NodesPlan:
     """Drain, pause or activate a node."""
     identity = snapshot.entries(name)[0].id
     declaration = snapshot.declaration.with_availability(name, value)
@@ -70,8 +70,8 @@ def plan_availability(
 
 
 def plan_labels(
-    snapshot: Snapshot, name: str, new: Mapping[str, str], removed: Collection[str]
-) -> Plan:
+    snapshot: NodesSnapshot, name: str, new: Mapping[str, str], removed: Collection[str]
+) -> NodesPlan:
     """Set and remove labels of a node."""
 
     def changed(labels: Mapping[str, str]) -> dict[str, str]:
@@ -85,9 +85,9 @@ def plan_labels(
     ]
 
 
-def plan_membership(snapshot: Snapshot, request: Request) -> Plan:
+def plan_membership(snapshot: NodesSnapshot, request: MembershipRequest) -> NodesPlan:
     """Promote, demote and remove nodes one at a time, with both quorums after each of them."""
-    state, declaration, plan = snapshot.state, snapshot.declaration, Plan()
+    state, declaration, plan = snapshot.state, snapshot.declaration, NodesPlan()
     quorums, silent = state.quorums, snapshot.unreachable
     if declaration.plain_machines and len(declaration.nodes) == len(request.removed) == 1:
         last = request.removed[0]
@@ -144,14 +144,14 @@ def plan_membership(snapshot: Snapshot, request: Request) -> Plan:
 
 
 def plan_replacement(
-    snapshot: Snapshot,
+    snapshot: NodesSnapshot,
     name: str,
     carried: Collection[str],
     saving: Step[Operation],
     *,
     force: bool,
     wait: float,
-) -> Plan:
+) -> NodesPlan:
     """Destroy a machine whose node stays. ``saving`` copies ``carried`` after the drain."""
     survey, remark = snapshot.survey, "copied to the new machine"
     costs = require_without(snapshot.state.quorums, name, "replace", force=True)
@@ -201,7 +201,9 @@ def plan_replacement(
     ]
 
 
-def plan_machine_removal(snapshot: Snapshot, names: Sequence[str], *, force: bool) -> Plan:
+def plan_machine_removal(
+    snapshot: NodesSnapshot, names: Sequence[str], *, force: bool
+) -> NodesPlan:
     """Destroy machines without telling the swarm. Numbered nodes stay declared."""
     declaration, nodes = snapshot.declaration, snapshot.survey.nodes
     for name in names if len(declaration.nodes) > 1 and not force else ():
@@ -216,14 +218,14 @@ def plan_machine_removal(snapshot: Snapshot, names: Sequence[str], *, force: boo
     disposal = Disposal([name for name in names if name not in servers], force=force)
     expected = effects.of_removal(snapshot.survey, disposal.nodes, force=force)
     expected += [*snapshot.saved, *(Effect(Verb.DELETE, Kind.MACHINE, name) for name in names)]
-    plan: Plan = [Release(servers, opens_ports=False)] if servers else []
+    plan: NodesPlan = [Release(servers, opens_ports=False)] if servers else []
     plan += [Destroy(names, servers, force, expected=expected, disposal=disposal)]
     if len(undeclared) == len(declaration.machines):
         return [*plan, RemoveCluster(names)]
     return [*plan, Forget(names, reduce(Declaration.without, undeclared, declaration))]
 
 
-def plan_stop(snapshot: Snapshot, names: Sequence[str], *, kill: bool = False) -> Plan:
+def plan_stop(snapshot: NodesSnapshot, names: Sequence[str], *, kill: bool = False) -> NodesPlan:
     """Switch machines off, and keep services with their data."""
     survey, declaration = snapshot.survey, snapshot.declaration
     for name in (node.name for node in declaration.servers if node.name in names):
@@ -272,12 +274,12 @@ def plan_stop(snapshot: Snapshot, names: Sequence[str], *, kill: bool = False) -
     return [*_pins(survey, movable), stop]
 
 
-def _new_role(snapshot: Snapshot, name: str, declaration: Declaration) -> Plan:
+def _new_role(snapshot: NodesSnapshot, name: str, declaration: Declaration) -> NodesPlan:
     node, parts = declaration.resolve(declaration.node(name)), snapshot.state.parts
     expected = _violations(snapshot, name, Role=node.swarm)
     if node.availability == "drain":  # The cluster drains its managers.
         expected = _evictions(snapshot, name, [name]) + of_ended_tasks(snapshot.survey, name)
-    plan: Plan = []
+    plan: NodesPlan = []
     if any(RESTART_LABEL in member.labels for member in snapshot.state.members or ()):
         plan.append(FinishRestarts(activates=True))  # The playbook sets every node's availability.
     plan.append(steps.Declare(f"{name} as a {node.swarm}", declaration, expected=expected))
@@ -287,7 +289,7 @@ def _new_role(snapshot: Snapshot, name: str, declaration: Declaration) -> Plan:
 
 
 def _departure(
-    snapshot: Snapshot, name: str, disposal: Disposal, evictions: Sequence[Effect], wait: float
+    snapshot: NodesSnapshot, name: str, disposal: Disposal, evictions: Sequence[Effect], wait: float
 ) -> tuple[list[steps.Drain], steps.Leave]:
     """Return the steps that take a node out of the swarm and Consul."""
     entries, identity = snapshot.entries(name), snapshot.identity(name)
@@ -313,7 +315,7 @@ def _departure(
 
 
 def _evictions(
-    snapshot: Snapshot, name: str, leaving: Collection[str], moves: Sequence[Effect] = ()
+    snapshot: NodesSnapshot, name: str, leaving: Collection[str], moves: Sequence[Effect] = ()
 ) -> list[Effect]:
     """Return the services that leave a node. One whose task finds no room elsewhere stops."""
     moved = {effect.name for effect in moves if effect.kind == Kind.SERVICE}
@@ -333,14 +335,14 @@ def _evictions(
     return [explained(effect) for effect in evictions if effect.name not in moved]
 
 
-def _violations(snapshot: Snapshot, name: str, **spec: object) -> list[Effect]:
+def _violations(snapshot: NodesSnapshot, name: str, **spec: object) -> list[Effect]:
     """Return the effects of other fields in a node's Spec. Swarm enforces constraints at once."""
     services = effects.violating(snapshot.survey, [e.id for e in snapshot.entries(name)], **spec)
     evictions = [e for e in _evictions(snapshot, name, [name]) if e.name in services]
     return evictions + of_ended_tasks(snapshot.survey, name, services)
 
 
-def _pins(survey: Survey, names: Collection[str]) -> Plan:
+def _pins(survey: Survey, names: Collection[str]) -> NodesPlan:
     """Pin those of some services that Swarm could start on another node than their present ones."""
     if survey.manager is None:
         return []

@@ -188,7 +188,9 @@ def apply_with_restarts(
     recovery = AwaitHealthy(checks=_passing_checks(operation, new), ignored=new)
     survey = look_at(operation, cluster.endpoints.keys() - new)
     steps = [Maintain(name, [Resize(name)], wait=wait) for name in names]
-    for step in rolling.plan(rolling.Snapshot(survey, unfinished - resized), steps, [recovery]):
+    for step in rolling.plan(
+        rolling.RollingSnapshot(survey, unfinished - resized), steps, [recovery]
+    ):
         step.run(operation)
     docker_tls.ensure(cluster)  # A machine may have another address now.
 

@@ -44,7 +44,7 @@ class ClusterState:
 
 
 @dataclass(frozen=True, slots=True)
-class Snapshot:
+class NodesSnapshot:
     """A cluster before a change of some nodes.
 
     Parameters:

@@ -20,15 +20,17 @@ from provision.verify.checks import consul, services
 
 
 @dataclass(frozen=True, slots=True)
-class Snapshot:
+class UpgradeSnapshot:
     """What ``upgrade_plan.plan`` decides from; it explains the fields."""
 
-    cluster: rolling.Snapshot
+    cluster: rolling.RollingSnapshot
     systems: Mapping[str, System]
     failing: Collection[str]
 
 
-def observe(operation: Operation, names: Sequence[str], *, asks_apt: bool = True) -> Snapshot:
+def observe(
+    operation: Operation, names: Sequence[str], *, asks_apt: bool = True
+) -> UpgradeSnapshot:
     """Look at the cluster and some of its nodes. With ``asks_apt``, update their package lists.
 
     Raises:
@@ -55,4 +57,4 @@ def observe(operation: Operation, names: Sequence[str], *, asks_apt: bool = True
         lost = {finding.node for finding in consul.autopilot.findings(view)}
     servers = Quorum("Consul servers", {n.name: not lost & {n.name, CLUSTER} for n in view.servers})
     cluster = replace(snapshot, quorums=[*snapshot.quorums, servers])
-    return Snapshot(cluster, systems, failing)
+    return UpgradeSnapshot(cluster, systems, failing)

@@ -37,7 +37,7 @@ class System:
 
 
 def plan(
-    snapshot: rolling.Snapshot,
+    snapshot: rolling.RollingSnapshot,
     systems: Mapping[str, System],
     failing: Collection[str] = (),
     playbook: RunOwnPlaybook | None = None,

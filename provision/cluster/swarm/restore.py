@@ -21,7 +21,7 @@ from provision.errors import MachineError
 
 
 @dataclass(frozen=True, slots=True)
-class Snapshot:
+class SwarmRestoreSnapshot:
     """A backup, and the nodes that are to get it.
 
     Parameters:
@@ -35,7 +35,7 @@ class Snapshot:
     is_begun: bool
 
 
-def observe(operation: Operation, content: bytes) -> Snapshot:
+def observe(operation: Operation, content: bytes) -> SwarmRestoreSnapshot:
     """Verify a backup, and read which swarm each node is in.
 
     Raises:
@@ -52,10 +52,10 @@ def observe(operation: Operation, content: bytes) -> Snapshot:
             ) from error
     survey = look(operation.cluster, operation.sessions, parts=["engine"])
     is_begun = journal.RESTORE.read(operation.cluster.store).strip() == digest(content)
-    return Snapshot(content, about, nodes, survey, is_begun)
+    return SwarmRestoreSnapshot(content, about, nodes, survey, is_begun)
 
 
-def plan(snapshot: Snapshot, manager: Node | None = None) -> list[Step[Operation]]:
+def plan(snapshot: SwarmRestoreSnapshot, manager: Node | None = None) -> list[Step[Operation]]:
     """Return the steps of ``recovery_plan.restore``."""
     name = manager.name if manager else ""
     return recovery_plan.restore(

@@ -16,7 +16,7 @@ from provision.errors import MachineError
 
 
 @dataclass(frozen=True, slots=True)
-class Snapshot:
+class RollingSnapshot:
     """What decides a rolling restart.
 
     Parameters:
@@ -30,7 +30,7 @@ class Snapshot:
 
 
 def plan(
-    snapshot: Snapshot, steps: Sequence[Maintain], waits: Sequence[Step[Operation]] = ()
+    snapshot: RollingSnapshot, steps: Sequence[Maintain], waits: Sequence[Step[Operation]] = ()
 ) -> list[Step[Operation]]:
     """Put steps in order, and add their effects.
 

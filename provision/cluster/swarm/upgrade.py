@@ -74,7 +74,7 @@ def available(operation: Operation) -> list[Upgrade]:
         return sorted(rows, key=lambda u: (not u.is_started, u.entry.manager, u.entry.leader))
 
 
-def observe(operation: Operation, started: Collection[str] = ()) -> rolling.Snapshot:
+def observe(operation: Operation, started: Collection[str] = ()) -> rolling.RollingSnapshot:
     """Return the snapshot of a cluster that is healthy, or in the middle of a restart.
 
     Raises:
@@ -86,7 +86,7 @@ def observe(operation: Operation, started: Collection[str] = ()) -> rolling.Snap
     entries = members(view, answering_manager(view))
     managers = {entry.name: entry.reachability == "reachable" for entry in entries if entry.manager}
     survey = look_at(operation, operation.cluster.endpoints)
-    return rolling.Snapshot(survey, unfinished, [Quorum("managers", managers)])
+    return rolling.RollingSnapshot(survey, unfinished, [Quorum("managers", managers)])
 
 
 def locked_by_restart(operation: Operation) -> str:
@@ -109,7 +109,7 @@ class Outdated:
     """The swarm's entries of the nodes that need an upgrade, and the cluster around them."""
 
     entries: Mapping[str, Member]
-    cluster: rolling.Snapshot
+    cluster: rolling.RollingSnapshot
 
 
 def observe_outdated(operation: Operation, rows: Sequence[Upgrade]) -> Outdated:
@@ -117,7 +117,7 @@ def observe_outdated(operation: Operation, rows: Sequence[Upgrade]) -> Outdated:
     entries = {row.entry.name: row.entry for row in rows if row.changes or row.is_started}
     if not entries:
         operation.progress("all nodes have the latest version of their Docker packages")
-        return Outdated({}, rolling.Snapshot(Survey()))
+        return Outdated({}, rolling.RollingSnapshot(Survey()))
     for row in (row for row in rows if row.changes):  # apt would fail only after the drain.
         node, packages = operation.cluster.node(row.entry.name), [c.name for c in row.changes]
         deliberate.refuse(list(deliberate.held_packages(operation.view, node, packages)))
@@ -135,7 +135,7 @@ class Machines:
 
     names: Sequence[str]
     unaffected: Sequence[str]
-    cluster: rolling.Snapshot
+    cluster: rolling.RollingSnapshot
 
 
 def observe_machines(operation: Operation, survey: Survey, names: Sequence[str]) -> Machines:
@@ -157,7 +157,7 @@ def observe_machines(operation: Operation, survey: Survey, names: Sequence[str])
         if name in survey.nodes and name not in unfinished
         if is_idle(survey.nodes[name]) or not will_restart(operation.cluster.node(name))
     ]
-    return Machines(names, unaffected, rolling.Snapshot(survey, unfinished))
+    return Machines(names, unaffected, rolling.RollingSnapshot(survey, unfinished))
 
 
 @dataclass(frozen=True, slots=True)

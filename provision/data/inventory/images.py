@@ -7,12 +7,12 @@ from collections.abc import Collection, Iterator
 from provision.access.homes import setting
 from provision.cluster.images.names import names_to_save
 from provision.data.contents import Item, Result
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.stacks.specs import image_of
 from provision.verify.checks.swarm import LABEL
 
 
-def references(snapshot: Snapshot) -> dict[str, list[str]]:
+def references(snapshot: DataSnapshot) -> dict[str, list[str]]:
     """Return the images of services and releases by name, each with the services that run it."""
     services_by_image: dict[str, list[str]] = {image_of(spec): [] for spec in snapshot.earlier}
     for service, spec in sorted(snapshot.specs.items()):
@@ -25,7 +25,7 @@ def references(snapshot: Snapshot) -> dict[str, list[str]]:
     return {image: services_by_image.get(image, []) for image in sorted(images)}
 
 
-def account_images(snapshot: Snapshot) -> Iterator[Item]:
+def account_images(snapshot: DataSnapshot) -> Iterator[Item]:
     """Yield a row of the backup's table for each image, and each node from which it is saved."""
     released_images = {image_of(spec) for spec in snapshot.earlier}
     for image, services in references(snapshot).items():
@@ -51,7 +51,7 @@ def _why_saved(*, is_in_use: bool, is_released: bool) -> str:
     return "for rollbacks" if is_released else "for deployments"
 
 
-def _nodes_to_save_from(snapshot: Snapshot, holders: Collection[str]) -> list[str]:
+def _nodes_to_save_from(snapshot: DataSnapshot, holders: Collection[str]) -> list[str]:
     """Return the first manager that has an image, or else all workers that have it."""
     for node in holders:
         if node in snapshot.managers:

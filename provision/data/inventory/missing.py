@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from provision.access import homes
 from provision.access.homes import Home
 from provision.data.contents import Item, Result, kind_of
-from provision.data.snapshot import INCLUDE, Snapshot, included_targets
+from provision.data.snapshot import INCLUDE, DataSnapshot, included_targets
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,7 +21,7 @@ class _Loss:
     source: str
 
 
-def missing_items(snapshot: Snapshot, allowed_nodes: Mapping[str, Sequence[str]]) -> list[Item]:
+def missing_items(snapshot: DataSnapshot, allowed_nodes: Mapping[str, Sequence[str]]) -> list[Item]:
     """Return the rows for data that is missing, and a warning for each node that does not answer.
 
     Parameters:
@@ -41,7 +41,7 @@ def missing_items(snapshot: Snapshot, allowed_nodes: Mapping[str, Sequence[str]]
     return items
 
 
-def _labels_without_mount(snapshot: Snapshot) -> Iterator[Item]:
+def _labels_without_mount(snapshot: DataSnapshot) -> Iterator[Item]:
     """Yield a row for each target in a label ``provision.backup`` that no running task mounts."""
     running = [container for container in snapshot.containers if container.is_running]
     for service, spec in snapshot.specs.items():
@@ -57,7 +57,7 @@ def _labels_without_mount(snapshot: Snapshot) -> Iterator[Item]:
                 yield Item("folder", target, "", {service: True}, Result.MISSING, reason)
 
 
-def _losses_at_homes(snapshot: Snapshot) -> Iterator[_Loss]:
+def _losses_at_homes(snapshot: DataSnapshot) -> Iterator[_Loss]:
     """Yield the data whose node is known, if that node has lost it or does not answer."""
     for service, home in snapshot.places.items():
         # A user may delete the data of a removed service, but a silent node may still have it.
@@ -74,7 +74,7 @@ def _losses_at_homes(snapshot: Snapshot) -> Iterator[_Loss]:
 
 
 def _losses_on_silent_nodes(
-    snapshot: Snapshot, allowed_nodes: Mapping[str, Sequence[str]]
+    snapshot: DataSnapshot, allowed_nodes: Mapping[str, Sequence[str]]
 ) -> Iterator[_Loss]:
     """Yield the data that global services and several replicas may have on silent nodes."""
     entries = snapshot.layout.entries
@@ -89,7 +89,7 @@ def _losses_on_silent_nodes(
                     yield _Loss(service, node, source)
 
 
-def _why_missing(snapshot: Snapshot, node: str, source: str) -> str:
+def _why_missing(snapshot: DataSnapshot, node: str, source: str) -> str:
     if node not in snapshot.copies:
         return "that node does not answer"
     return Home(service="", node=node, token="", data=[source]).loss(snapshot.copies)

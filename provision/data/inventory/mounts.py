@@ -19,7 +19,7 @@ from provision.cluster.placement.rules import allowed
 from provision.data.contents import Item, Result, kind_of
 from provision.data.inventory.missing import missing_items
 from provision.data.inventory.uses import Use, uses_by_source
-from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts
+from provision.data.snapshot import INCLUDE, DataSnapshot, declared_mounts
 
 READ_ONLY = "read-only"
 """The reason of an item that is saved only so that its service can start."""
@@ -99,7 +99,7 @@ def can_be_saved(source: str) -> bool:
     return may_hold_data(source) or source.startswith(("/var/log/", "/usr/share/"))
 
 
-def account(snapshot: Snapshot) -> list[Item]:
+def account(snapshot: DataSnapshot) -> list[Item]:
     """Return a row for each mount and named volume of each node, and for data that is missing."""
     allowed_nodes = {name: allowed(snapshot.layout, spec) for name, spec in snapshot.specs.items()}
     items = []
@@ -114,7 +114,7 @@ def account(snapshot: Snapshot) -> list[Item]:
     return [*present, *missing]
 
 
-def _item(snapshot: Snapshot, node: str, name: str, uses: Sequence[Use]) -> Item:
+def _item(snapshot: DataSnapshot, node: str, name: str, uses: Sequence[Use]) -> Item:
     """Return the row of the backup's table for a volume or path on a node."""
     source = _Source(name, node, snapshot.copy(node, name), snapshot.labels(node, name), uses)
     verdict = _decide(snapshot, source)
@@ -123,7 +123,7 @@ def _item(snapshot: Snapshot, node: str, name: str, uses: Sequence[Use]) -> Item
     return Item(kind_of(name), name, node, source.users, verdict.result, verdict.reason)
 
 
-def _decide(snapshot: Snapshot, source: _Source) -> _Verdict:
+def _decide(snapshot: DataSnapshot, source: _Source) -> _Verdict:
     """Decide whether a backup saves a source, starting with those that it cannot or need not."""
     copy = source.copy
     if not can_be_saved(source.name) or copy.path == "special file":
@@ -172,7 +172,7 @@ def _left_out(source: _Source, reason: str) -> _Verdict:
     return _Verdict(result, reason)
 
 
-def _is_anonymous(snapshot: Snapshot, volume: str) -> bool:
+def _is_anonymous(snapshot: DataSnapshot, volume: str) -> bool:
     """Return whether Docker has generated a volume's name, and no service mounts it by that."""
     if not ANONYMOUS.fullmatch(volume):
         return False
@@ -182,7 +182,7 @@ def _is_anonymous(snapshot: Snapshot, volume: str) -> bool:
     return True
 
 
-def _decide_local(snapshot: Snapshot, source: _Source) -> _Verdict:
+def _decide_local(snapshot: DataSnapshot, source: _Source) -> _Verdict:
     """Decide about a source that exists on its node's own disk, and that could be saved."""
     is_at_home = any(home.node == source.node for home in _intact_homes(snapshot, source.name))
     if source.is_included or is_at_home:
@@ -211,7 +211,7 @@ def _decide_host_path(source: _Source) -> _Verdict:
     return _Verdict(Result.SKIPPED, _HOST_SYSTEM)
 
 
-def _decide_without_service(snapshot: Snapshot, source: _Source) -> _Verdict:
+def _decide_without_service(snapshot: DataSnapshot, source: _Source) -> _Verdict:
     """Decide about a source that has files, but that no service mounts on its node."""
     # Only a move or a restore marks a copy as outdated. Any other copy may be the real data, as on
     # a node that was down when the home was chosen.
@@ -226,13 +226,13 @@ def _decide_without_service(snapshot: Snapshot, source: _Source) -> _Verdict:
     return _Verdict(Result.SKIPPED, "unused, and of no stack")
 
 
-def _intact_homes(snapshot: Snapshot, source: str) -> list[Home]:
+def _intact_homes(snapshot: DataSnapshot, source: str) -> list[Home]:
     """Return the homes, on any node, that list a source and still have all their data."""
     owners = [home for home in snapshot.places.values() if source in home.data]
     return [home for home in owners if snapshot.is_intact(home)]
 
 
-def _belongs_to_stack_or_service(snapshot: Snapshot, source: _Source) -> bool:
+def _belongs_to_stack_or_service(snapshot: DataSnapshot, source: _Source) -> bool:
     """Return whether a stack has created a source, or a service writes or wrote to that name."""
     labels_on_node = snapshot.volumes.get(source.node, {}).get(source.name, {})
     is_volume_of_stack = STACK_LABEL in labels_on_node

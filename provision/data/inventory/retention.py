@@ -19,7 +19,7 @@ from provision.access.homes import setting
 from provision.data.contents import DUMP, Entry, Item, Part, tagged
 from provision.data.inventory.images import references
 from provision.data.inventory.mounts import NO_FILES
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.stacks.specs import Row, is_within
 
 
@@ -71,7 +71,9 @@ def without_files(items: Iterable[Item]) -> set[Key]:
     return {Key(item.node, item.name) for item in items if item.reason == NO_FILES}
 
 
-def still_needed(snapshot: Snapshot, earlier: Collection[Key], saved: Collection[Key]) -> set[Key]:
+def still_needed(
+    snapshot: DataSnapshot, earlier: Collection[Key], saved: Collection[Key]
+) -> set[Key]:
     """Return the data of expired backups that still exists, or may, and that the new one lacks.
 
     Parameters:
@@ -88,7 +90,7 @@ def still_needed(snapshot: Snapshot, earlier: Collection[Key], saved: Collection
     return {key for key in existing if not _is_saved(snapshot, key, saved)}
 
 
-def _dumps_and_images_in_use(snapshot: Snapshot) -> set[Key]:
+def _dumps_and_images_in_use(snapshot: DataSnapshot) -> set[Key]:
     """Return the dumps that services declare, and their images that no public registry has."""
     keys = set[Key]()
     for service, spec in snapshot.specs.items():
@@ -100,7 +102,7 @@ def _dumps_and_images_in_use(snapshot: Snapshot) -> set[Key]:
     return keys
 
 
-def _may_have_files(snapshot: Snapshot, node: str, source: str) -> bool:
+def _may_have_files(snapshot: DataSnapshot, node: str, source: str) -> bool:
     """Return whether a volume or path has files on a node, or whether that is unknown."""
     if node in snapshot.silent:
         return True
@@ -112,13 +114,13 @@ def _may_have_files(snapshot: Snapshot, node: str, source: str) -> bool:
     return not copy.is_empty
 
 
-def _is_saved(snapshot: Snapshot, key: Key, saved: Collection[Key]) -> bool:
+def _is_saved(snapshot: DataSnapshot, key: Key, saved: Collection[Key]) -> bool:
     """Return whether the new backup has this data, itself or inside a folder of the same node."""
     saved_from_node = [name for node, name in saved if node == key.node]
     return any(_includes(snapshot, key.node, outer, key.name) for outer in saved_from_node)
 
 
-def _includes(snapshot: Snapshot, node: str, outer: str, inner: str) -> bool:
+def _includes(snapshot: DataSnapshot, node: str, outer: str, inner: str) -> bool:
     """Return whether saving the source ``outer`` also saves the files of ``inner``."""
     if outer == inner:
         return True

@@ -6,10 +6,10 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from provision.data.contents import Backup, Item, Result
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 
 
-def is_suspected(snapshot: Snapshot, item: Item) -> bool:
+def is_suspected(snapshot: DataSnapshot, item: Item) -> bool:
     """Return whether data is missing only because its services are allowed on a silent node."""
     if item.result is not Result.MISSING:
         return False
@@ -21,7 +21,7 @@ def is_suspected(snapshot: Snapshot, item: Item) -> bool:
     return not _has_had_task_on(snapshot, item.node, item.users)
 
 
-def _has_had_task_on(snapshot: Snapshot, node: str, services: Collection[str]) -> bool:
+def _has_had_task_on(snapshot: DataSnapshot, node: str, services: Collection[str]) -> bool:
     """Return whether Swarm remembers a task of any of these services on a node."""
     node_ids = {row["ID"] for name, row in snapshot.layout.entries if name == node}
     service_ids = {row["ID"] for row in snapshot.services if row["Spec"]["Name"] in services}
@@ -41,7 +41,7 @@ def known_data(backup: Backup) -> set[tuple[str, str]]:
     return known
 
 
-def judged(snapshot: Snapshot, item: Item, known: Collection[tuple[str, str]]) -> Item:
+def judged(snapshot: DataSnapshot, item: Item, known: Collection[tuple[str, str]]) -> Item:
     """Return an item, as a warning if nothing shows that its silent node has had the data.
 
     Parameters:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from provision.access import homes
 from provision.agent.cluster.survey.stored import ANONYMOUS
-from provision.data.snapshot import INCLUDE, Snapshot, declared_mounts, included_targets
+from provision.data.snapshot import INCLUDE, DataSnapshot, declared_mounts, included_targets
 from provision.stacks.snapshot import Container, Mount
 from provision.stacks.specs import Row
 
@@ -32,7 +32,7 @@ class Use:
 
 
 def uses_by_source(
-    snapshot: Snapshot, node: str, allowed_nodes: Mapping[str, Sequence[str]]
+    snapshot: DataSnapshot, node: str, allowed_nodes: Mapping[str, Sequence[str]]
 ) -> dict[str, list[Use]]:
     """Return the uses of a node's volumes and paths. Unused anonymous volumes are left out.
 
@@ -52,7 +52,7 @@ def uses_by_source(
     return uses
 
 
-def _uses_by_containers(snapshot: Snapshot, node: str) -> Iterator[tuple[str, Use]]:
+def _uses_by_containers(snapshot: DataSnapshot, node: str) -> Iterator[tuple[str, Use]]:
     """Yield the sources that a node's running tasks and its plain containers mount.
 
     A plain container counts even if it is stopped, because it can be started again.
@@ -68,7 +68,7 @@ def _uses_by_containers(snapshot: Snapshot, node: str) -> Iterator[tuple[str, Us
                 yield mount.source, _use_by_plain_container(container, mount)
 
 
-def _uses_by_next_task(snapshot: Snapshot, node: str, spec: Row) -> Iterator[tuple[str, Use]]:
+def _uses_by_next_task(snapshot: DataSnapshot, node: str, spec: Row) -> Iterator[tuple[str, Use]]:
     """Yield the existing sources that a service would mount if its next task started on a node."""
     has_home_elsewhere = homes.has_home(spec) and snapshot.places[spec["Name"]].node != node
     for mount in declared_mounts(spec):

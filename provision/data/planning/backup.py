@@ -14,7 +14,7 @@ from provision.cluster.steps.step import Step
 from provision.data.contents import DUMP, Item, Part, Result
 from provision.data.inventory.images import account_images
 from provision.data.inventory.mounts import READ_ONLY, account
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.data.steps.saving import BackupRun, SaveData, SaveDump, SaveImages, SaveIndex
 from provision.notices import Notice
 from provision.verify.checks.swarm import LABEL
@@ -22,12 +22,12 @@ from provision.verify.checks.swarm import LABEL
 _DATA_KINDS = ("volume", "folder")
 
 
-def inventory(snapshot: Snapshot) -> list[Item]:
+def inventory(snapshot: DataSnapshot) -> list[Item]:
     """Return the table of all mounts, dumps and images."""
     return [*account(snapshot), *_account_dumps(snapshot), *account_images(snapshot)]
 
 
-def _account_dumps(snapshot: Snapshot) -> Iterator[Item]:
+def _account_dumps(snapshot: DataSnapshot) -> Iterator[Item]:
     """Yield a row for each service with the label ``provision.dump``."""
     running = [container for container in snapshot.containers if container.is_running]
     for service, spec in sorted(snapshot.specs.items()):
@@ -42,7 +42,7 @@ def _account_dumps(snapshot: Snapshot) -> Iterator[Item]:
             yield Item("dump", service, "", {}, Result.UNPROTECTED, "no task runs")
 
 
-def plan_backup(snapshot: Snapshot, items: Sequence[Item]) -> list[Step[BackupRun]]:
+def plan_backup(snapshot: DataSnapshot, items: Sequence[Item]) -> list[Step[BackupRun]]:
     """Return the steps that save a table's items: data, dumps, images, and last the index."""
     saved = [item for item in items if item.result is Result.SAVED]
     data = [item for item in saved if item.kind in _DATA_KINDS]
@@ -62,7 +62,7 @@ def plan_backup(snapshot: Snapshot, items: Sequence[Item]) -> list[Step[BackupRu
     ]
 
 
-def _consistency_groups(snapshot: Snapshot, items: Sequence[Item]) -> Iterator[list[Item]]:
+def _consistency_groups(snapshot: DataSnapshot, items: Sequence[Item]) -> Iterator[list[Item]]:
     """Yield the groups of one node's volumes and paths that have to be saved at the same moment.
 
     Two of them are in one group if they share a writer or files, also by way of a third one.
@@ -81,7 +81,7 @@ def _consistency_groups(snapshot: Snapshot, items: Sequence[Item]) -> Iterator[l
             yield sorted(group, key=lambda item: item.name)
 
 
-def _writers(snapshot: Snapshot, item: Item) -> set[str]:
+def _writers(snapshot: DataSnapshot, item: Item) -> set[str]:
     """Return the services and containers that write to an item, or that have their home with it."""
     writers = {user for user, writes in item.users.items() if writes}
     for home in snapshot.places.values():
@@ -90,7 +90,7 @@ def _writers(snapshot: Snapshot, item: Item) -> set[str]:
     return writers
 
 
-def _save_data(snapshot: Snapshot, items: Sequence[Item]) -> SaveData:
+def _save_data(snapshot: DataSnapshot, items: Sequence[Item]) -> SaveData:
     """Return the step that saves a consistency group as one archive."""
     node = items[0].node
     sources = [item.name for item in items]
@@ -116,7 +116,9 @@ def _save_data(snapshot: Snapshot, items: Sequence[Item]) -> SaveData:
     )
 
 
-def _sources_by_home(snapshot: Snapshot, node: str, sources: Sequence[str]) -> dict[str, list[str]]:
+def _sources_by_home(
+    snapshot: DataSnapshot, node: str, sources: Sequence[str]
+) -> dict[str, list[str]]:
     """Return the services with an intact home on a node, each with those sources that it owns."""
     # Services that exist come before removed ones, because the first one names the archive.
     existing = [service for service in snapshot.places if service in snapshot.specs]
@@ -136,7 +138,7 @@ def _sources_by_home(snapshot: Snapshot, node: str, sources: Sequence[str]) -> d
 
 
 def _sources_by_service(
-    snapshot: Snapshot,
+    snapshot: DataSnapshot,
     items: Sequence[Item],
     sources_by_home: Mapping[str, Sequence[str]],
     read_only: Collection[str],
@@ -165,7 +167,7 @@ def _archive_name(node: str, services_at_home: Sequence[str], services: Sequence
     return f"unused@{node}.tar"
 
 
-def _names_on_node(snapshot: Snapshot, node: str, sources: Sequence[str]) -> list[str]:
+def _names_on_node(snapshot: DataSnapshot, node: str, sources: Sequence[str]) -> list[str]:
     """Return the present names of sources. A snapshot lists anonymous volumes by future names."""
     present_names = {}
     for volumes in snapshot.unnamed.values():
@@ -175,12 +177,12 @@ def _names_on_node(snapshot: Snapshot, node: str, sources: Sequence[str]) -> lis
     return [present_names.get(source, source) for source in sources]
 
 
-def _save_dump(snapshot: Snapshot, dump: Item) -> SaveDump:
+def _save_dump(snapshot: DataSnapshot, dump: Item) -> SaveDump:
     service = dump.name
     return SaveDump(service, dump.node, command=homes.setting(snapshot.specs[service], DUMP))
 
 
-def _save_images(snapshot: Snapshot, images: Sequence[Item]) -> Iterator[SaveImages]:
+def _save_images(snapshot: DataSnapshot, images: Sequence[Item]) -> Iterator[SaveImages]:
     """Yield one step for each node from which images are saved."""
     for node in snapshot.nodes:
         node_images = [image for image in images if image.node == node]
@@ -193,7 +195,7 @@ def _save_images(snapshot: Snapshot, images: Sequence[Item]) -> Iterator[SaveIma
         yield SaveImages(node, holders, required)
 
 
-def _warnings(snapshot: Snapshot, items: Sequence[Item]) -> list[str]:
+def _warnings(snapshot: DataSnapshot, items: Sequence[Item]) -> list[str]:
     """Return the warnings about what is not saved. Items with equal users and reasons share one."""
     similar_items = defaultdict[Hashable, list[Item]](list)
     for item in items:
@@ -211,7 +213,7 @@ def _warnings(snapshot: Snapshot, items: Sequence[Item]) -> list[str]:
     return warnings
 
 
-def _folders_to_create(snapshot: Snapshot, items: Sequence[Item]) -> dict[str, list[str]]:
+def _folders_to_create(snapshot: DataSnapshot, items: Sequence[Item]) -> dict[str, list[str]]:
     """Return by node the unsaved folders that a rebuild creates empty for their writers."""
     folders = defaultdict[str, list[str]](list)
     for item in items:
@@ -227,7 +229,9 @@ def _folders_to_create(snapshot: Snapshot, items: Sequence[Item]) -> dict[str, l
     return folders
 
 
-def _manifest(snapshot: Snapshot, items: Sequence[Item], data: Sequence[Item]) -> Mapping[str, Any]:
+def _manifest(
+    snapshot: DataSnapshot, items: Sequence[Item], data: Sequence[Item]
+) -> Mapping[str, Any]:
     """Return what a rebuild has to know about the nodes and the services.
 
     Parameters:
@@ -259,7 +263,7 @@ def _images_to_pull(items: Sequence[Item]) -> list[str]:
     return [image.name for image in images_in_use if not image.node]
 
 
-def _healthy_services(snapshot: Snapshot) -> list[str]:
+def _healthy_services(snapshot: DataSnapshot) -> list[str]:
     """Return the services that have all their replicas now, and so have to run after a rebuild."""
     services = []
     for service, health in sorted(snapshot.health.items()):
@@ -273,7 +277,7 @@ def _healthy_services(snapshot: Snapshot) -> list[str]:
     return services
 
 
-def _replicas_with_data(snapshot: Snapshot, data: Sequence[Item]) -> dict[str, dict[str, int]]:
+def _replicas_with_data(snapshot: DataSnapshot, data: Sequence[Item]) -> dict[str, dict[str, int]]:
     """Return the replicas per node of each replicated service that mounts saved data."""
     users = set(chain.from_iterable(item.users for item in data))
     replicas = {}

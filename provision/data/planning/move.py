@@ -10,8 +10,8 @@ from provision.cluster.model.changes import Kind, Verb
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
-from provision.data.planning.placement import Group, Plan, data_effect, switch
-from provision.data.snapshot import Snapshot
+from provision.data.planning.placement import DataPlan, Group, data_effect, switch
+from provision.data.snapshot import DataSnapshot
 from provision.data.steps.placing import Reserve, SetHomes, Start, Transfer
 from provision.errors import UsageError, did_you_mean
 
@@ -19,7 +19,9 @@ _SERVICE_OF_STACK = re.compile(r"[a-zA-Z0-9][\w-]*_[\w-]+", re.ASCII)
 """The form STACK_SERVICE, which the names of all deployed services have."""
 
 
-def plan_evacuation(snapshot: Snapshot, node: str, wait: float, *, destroyed: bool = False) -> Plan:
+def plan_evacuation(
+    snapshot: DataSnapshot, node: str, wait: float, *, destroyed: bool = False
+) -> DataPlan:
     """Move all single replicas with data off a node that is then drained, or even destroyed."""
     # A drain stops the node's services. Its plain containers end only with the machine.
     ending = (Kind.SERVICE, Kind.CONTAINER) if destroyed else (Kind.SERVICE,)
@@ -39,12 +41,12 @@ def plan_evacuation(snapshot: Snapshot, node: str, wait: float, *, destroyed: bo
         for member in group.members:
             destinations[member.service] = destination
         steps += _move(group, destination, wait, ending)
-    return Plan(steps)
+    return DataPlan(steps)
 
 
 def plan_home(
-    snapshot: Snapshot, service: str, named: str | None, *, with_data: bool, empty: bool
-) -> Plan:
+    snapshot: DataSnapshot, service: str, named: str | None, *, with_data: bool, empty: bool
+) -> DataPlan:
     """Plan `cluster home`.
 
     Parameters:
@@ -62,13 +64,13 @@ def plan_home(
         raise unknown_service(service, ())
     node = group.destination(named, leaving=with_data)
     if with_data and node != group.node:
-        return Plan(_move(group, node))
+        return DataPlan(_move(group, node))
     if empty:
         return _plan_empty_start(group, node)
     return _plan_existing_copy(group, home, node)
 
 
-def _refuse_replicas_with_data(snapshot: Snapshot, service: str) -> None:
+def _refuse_replicas_with_data(snapshot: DataSnapshot, service: str) -> None:
     """Raise UsageError if a service without a home has replicas that write data to their nodes."""
     spec = snapshot.specs.get(service)
     if spec and replicas(spec) and data_of(spec):
@@ -80,24 +82,24 @@ def _refuse_replicas_with_data(snapshot: Snapshot, service: str) -> None:
         raise error
 
 
-def _plan_reservation(snapshot: Snapshot, service: str, node: str | None) -> Plan:
+def _plan_reservation(snapshot: DataSnapshot, service: str, node: str | None) -> DataPlan:
     """Reserve a node for a service of a stack that is not deployed yet, or raise UsageError."""
     is_deployed = service in snapshot.specs
     could_be_deployed = bool(_SERVICE_OF_STACK.fullmatch(service))
     if node and could_be_deployed and not is_deployed:
-        return Plan([Reserve(service, node)])
+        return DataPlan([Reserve(service, node)])
     raise unknown_service(service, snapshot.places)
 
 
-def _plan_empty_start(group: Group, node: str) -> Plan:
+def _plan_empty_start(group: Group, node: str) -> DataPlan:
     """Start services on a node without data. Files that are in the way are renamed."""
     group.refuse_devices("emptied")
     empty_sources = switch(group.snapshot, node, group.sources, empty=True)
     question = f"Start {group.names} on {node} without the data in {', '.join(group.sources)}?"
-    return Plan(group.restart_on(node, [empty_sources]), question=question)
+    return DataPlan(group.restart_on(node, [empty_sources]), question=question)
 
 
-def _plan_existing_copy(group: Group, home: Home, node: str) -> Plan:
+def _plan_existing_copy(group: Group, home: Home, node: str) -> DataPlan:
     """Give services their home with the files that a node already has. Nothing is copied."""
     snapshot = group.snapshot
     sources = group.sources
@@ -117,9 +119,9 @@ def _plan_existing_copy(group: Group, home: Home, node: str) -> Plan:
             hint="add --move to copy the data there, or --empty to start without it",
         )
     if stays:  # Recording the home restarts nothing.
-        return Plan([SetHomes(group.members, labels={}), Start(group.members)])
+        return DataPlan([SetHomes(group.members, labels={}), Start(group.members)])
     question = f"Restart {group.names} with the copy on {node}?"
-    return Plan(group.restart_on(node, []), question=question, terminal_only=True)
+    return DataPlan(group.restart_on(node, []), question=question, terminal_only=True)
 
 
 def _move(

@@ -14,14 +14,14 @@ from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.contents import kind_of
 from provision.data.planning.restarts import services_at_homes, with_restarts
-from provision.data.snapshot import Snapshot, declared_mounts
+from provision.data.snapshot import DataSnapshot, declared_mounts
 from provision.data.steps.placing import CreateVolumes, SetHomes, Switch
 from provision.errors import UsageError
 from provision.stacks.specs import Row, image_of, is_within, named_volumes
 
 
 @dataclass(frozen=True)
-class Plan:
+class DataPlan:
     """Steps, and what the user has to know and to approve first."""
 
     steps: Sequence[Step[Operation]]
@@ -35,7 +35,7 @@ def data_effect(verb: Verb, source: str, node: str, details: str) -> Effect:
     return Effect(verb, Kind(kind_of(source)), source, node, details)
 
 
-def kept(snapshot: Snapshot, node: str, sources: Collection[str], fate: str) -> list[Effect]:
+def kept(snapshot: DataSnapshot, node: str, sources: Collection[str], fate: str) -> list[Effect]:
     """Return an effect for each source whose files stay on a node, but get out of use.
 
     Parameters:
@@ -52,7 +52,9 @@ def kept(snapshot: Snapshot, node: str, sources: Collection[str], fate: str) -> 
     return effects
 
 
-def switch(snapshot: Snapshot, node: str, sources: Sequence[str], *, empty: bool = False) -> Switch:
+def switch(
+    snapshot: DataSnapshot, node: str, sources: Sequence[str], *, empty: bool = False
+) -> Switch:
     """Return the step that renames present files, and puts new ones, or none, in their place."""
     expected = kept(snapshot, node, sources, "its present files are renamed")
     return Switch(node, sources, empty, expected=expected)
@@ -78,11 +80,11 @@ class _Readers:
 class Group:
     """Services that share data on one node, and therefore change their home together."""
 
-    snapshot: Snapshot = field(repr=False)
+    snapshot: DataSnapshot = field(repr=False)
     members: Sequence[Home]
 
     @classmethod
-    def of(cls, snapshot: Snapshot, first: Home) -> Group:
+    def of(cls, snapshot: DataSnapshot, first: Home) -> Group:
         """Return a home with all that share files with it, directly or by way of another one."""
         remote_sources = _remote_sources(snapshot, first.node)
         neighbors = []
@@ -348,7 +350,7 @@ class Group:
         return volumes
 
 
-def _remote_sources(snapshot: Snapshot, node: str) -> set[str]:
+def _remote_sources(snapshot: DataSnapshot, node: str) -> set[str]:
     """Return the sources that do not move with a home, because they are not only on its disk.
 
     These are remote on its node, or on all other nodes: it may be the file server of those.
@@ -369,7 +371,7 @@ def _remote_sources(snapshot: Snapshot, node: str) -> set[str]:
     return remote_sources
 
 
-def _with_local_data(snapshot: Snapshot, home: Home, remote_sources: set[str]) -> Home:
+def _with_local_data(snapshot: DataSnapshot, home: Home, remote_sources: set[str]) -> Home:
     """Return a home with its recorded data and all that its service writes now, unless remote."""
     data = set(home.data)
     spec = snapshot.specs.get(home.service)
@@ -378,7 +380,7 @@ def _with_local_data(snapshot: Snapshot, home: Home, remote_sources: set[str]) -
     return replace(home, data=sorted(data - remote_sources))
 
 
-def _is_drained(snapshot: Snapshot, node: str) -> bool:
+def _is_drained(snapshot: DataSnapshot, node: str) -> bool:
     row = dict(snapshot.layout.entries).get(node)
     return row is not None and row["Spec"]["Availability"] == "drain"
 

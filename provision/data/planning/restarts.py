@@ -15,7 +15,7 @@ from provision.cluster.placement import rules
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.data.steps.looking import LookAgain
 from provision.data.steps.placing import Follow, SetHomes, Start, Stop, Switch, Tie
 from provision.data.steps.waiting import AwaitServices
@@ -86,7 +86,7 @@ class _Users:
 
 
 def with_restarts(
-    snapshot: Snapshot,
+    snapshot: DataSnapshot,
     members: Sequence[Home],
     steps: Sequence[Step[Operation]],
     *,
@@ -136,7 +136,7 @@ def with_restarts(
     return plan
 
 
-def services_at_homes(snapshot: Snapshot, members: Sequence[Home]) -> set[str]:
+def services_at_homes(snapshot: DataSnapshot, members: Sequence[Home]) -> set[str]:
     """Return the services of these homes, and the readers that a constraint keeps there."""
     owners = {home.service for home in members}
     home_constraints = {homes.constraint(service) for service in owners}
@@ -149,7 +149,7 @@ def services_at_homes(snapshot: Snapshot, members: Sequence[Home]) -> set[str]:
 
 
 def _find_users(
-    snapshot: Snapshot, members: Sequence[Home], following: Sequence[str], change: _DataChange
+    snapshot: DataSnapshot, members: Sequence[Home], following: Sequence[str], change: _DataChange
 ) -> _Users:
     """Return what a change interrupts. Raises UsageError if a writer cannot be stopped."""
     at_home = services_at_homes(snapshot, members) | set(following)
@@ -163,7 +163,9 @@ def _find_users(
     return _Users(sorted(at_home), sorted(others), other_writers, containers)
 
 
-def _other_writers(snapshot: Snapshot, change: _DataChange, at_home: Collection[str]) -> set[str]:
+def _other_writers(
+    snapshot: DataSnapshot, change: _DataChange, at_home: Collection[str]
+) -> set[str]:
     """Return the services that write to the data, and that do not stop with its homes.
 
     Raises:
@@ -187,14 +189,14 @@ def _other_writers(snapshot: Snapshot, change: _DataChange, at_home: Collection[
     return services
 
 
-def _is_restartable(snapshot: Snapshot, container: Container) -> bool:
+def _is_restartable(snapshot: DataSnapshot, container: Container) -> bool:
     """Return whether a container is the task of an existing service that is not a job."""
     if container.service not in snapshot.specs:
         return False
     return not is_job(snapshot.specs[container.service])
 
 
-def _keep_in_place(snapshot: Snapshot, members: Sequence[Home], users: _Users) -> Tie:
+def _keep_in_place(snapshot: DataSnapshot, members: Sequence[Home], users: _Users) -> Tie:
     """Return the step that keeps services on their nodes and with their volumes at the restart."""
     new_homes = []
     for home in members:
@@ -210,7 +212,7 @@ def _keep_in_place(snapshot: Snapshot, members: Sequence[Home], users: _Users) -
     return Tie(new_homes, replicas, unnamed)
 
 
-def _replicas_to_pin(snapshot: Snapshot, service: str) -> Counter[str]:
+def _replicas_to_pin(snapshot: DataSnapshot, service: str) -> Counter[str]:
     """Return a service's replicas per node, or none if a restart cannot send them elsewhere."""
     spec = snapshot.specs[service]
     if not homes.replicas(spec):  # It is global, or scaled to 0.
@@ -229,7 +231,7 @@ def _is_start_first(spec: Row) -> bool:
 
 
 def _restart_effects(
-    snapshot: Snapshot, members: Sequence[Home], users: _Users, change: _DataChange, verb: Verb
+    snapshot: DataSnapshot, members: Sequence[Home], users: _Users, change: _DataChange, verb: Verb
 ) -> list[Effect]:
     """Return an effect for each service and plain container that is interrupted."""
     effects = []
@@ -260,7 +262,7 @@ def _restart_details(origin: str, change: _DataChange, verb: Verb) -> str:
 
 
 def _lost_anonymous_volumes(
-    snapshot: Snapshot, services: Collection[str]
+    snapshot: DataSnapshot, services: Collection[str]
 ) -> dict[tuple[str, str], str]:
     """Return a warning for each anonymous volume whose files a restart loses, by node and name."""
     warnings = {}
@@ -295,7 +297,7 @@ def _await_services(
 
 
 def _final_look(
-    snapshot: Snapshot,
+    snapshot: DataSnapshot,
     services: Sequence[str],
     change: _DataChange,
     lost_volumes: Collection[tuple[str, str]],

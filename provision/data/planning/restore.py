@@ -13,9 +13,9 @@ from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.data.contents import Backup, Part, Result
-from provision.data.planning.placement import Group, Plan, switch
+from provision.data.planning.placement import DataPlan, Group, switch
 from provision.data.planning.restarts import with_restarts
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.data.steps.placing import SetHomes, Unpack
 from provision.errors import UsageError
 from provision.notices import Notice
@@ -23,7 +23,7 @@ from provision.stacks.specs import stack_folder
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class RestoreRequest:
     """What to restore.
 
     Parameters:
@@ -68,7 +68,7 @@ class _Target:
     sources: Sequence[str]
 
 
-def select(snapshot: Snapshot, backup: Backup, request: Request) -> dict[str, list[str]]:
+def select(snapshot: DataSnapshot, backup: Backup, request: RestoreRequest) -> dict[str, list[str]]:
     """Return the requested sources that a backup has, by the node from which they were saved."""
     parts = [part for part in backup.parts("data") if request.matches_origin(part.node)]
     is_service_in_backup = any(request.service in part.services for part in parts)
@@ -88,7 +88,7 @@ def select(snapshot: Snapshot, backup: Backup, request: Request) -> dict[str, li
     return selected
 
 
-def _saved_under_another_name(snapshot: Snapshot, part: Part, service: str) -> list[str]:
+def _saved_under_another_name(snapshot: DataSnapshot, part: Part, service: str) -> list[str]:
     """Return the sources of a part that a service writes to now, in case it has been renamed."""
     belongs_to_existing_service = any(name in snapshot.specs for name in part.services)
     if belongs_to_existing_service:
@@ -98,7 +98,7 @@ def _saved_under_another_name(snapshot: Snapshot, part: Part, service: str) -> l
 
 
 def _without_read_only(
-    snapshot: Snapshot, part: Part, service: str | None, sources: Sequence[str]
+    snapshot: DataSnapshot, part: Part, service: str | None, sources: Sequence[str]
 ) -> list[str]:
     """Leave out the read-only sources that `--service` does not restore.
 
@@ -115,13 +115,13 @@ def _without_read_only(
     return [source for source in sources if source not in excluded]
 
 
-def _written_sources(snapshot: Snapshot, service: str) -> Collection[str]:
+def _written_sources(snapshot: DataSnapshot, service: str) -> Collection[str]:
     """Return the sources that a service writes data to, or none if it does not exist."""
     spec = snapshot.specs.get(service)
     return homes.data_of(spec) if spec else ()
 
 
-def gaps(snapshot: Snapshot, backup: Backup, request: Request) -> list[str]:
+def gaps(snapshot: DataSnapshot, backup: Backup, request: RestoreRequest) -> list[str]:
     """Return the requested data that was missing at a backup. Other copies may be outdated."""
     home = snapshot.places.get(request.service or "")
     sources_of_group = Group.of(snapshot, home).sources if home else ()
@@ -140,7 +140,7 @@ def gaps(snapshot: Snapshot, backup: Backup, request: Request) -> list[str]:
     return descriptions
 
 
-def plan_restore(snapshot: Snapshot, backup: Backup, request: Request) -> Plan:
+def plan_restore(snapshot: DataSnapshot, backup: Backup, request: RestoreRequest) -> DataPlan:
     """Return the plan for a backup in which ``select`` finds something."""
     selected = select(snapshot, backup, request)
     sources = sorted(set(chain.from_iterable(selected.values())))
@@ -160,10 +160,10 @@ def plan_restore(snapshot: Snapshot, backup: Backup, request: Request) -> Plan:
         Notice.warning(f"the backup lacks {gap}") for gap in gaps(snapshot, backup, request)
     ]
     question = f"Return {', '.join(_unpacked_sources(plan))} to the state of {backup.entry.time}?"
-    return Plan(plan.steps, [str(backup.entry), *warnings, *plan.notes], question)
+    return DataPlan(plan.steps, [str(backup.entry), *warnings, *plan.notes], question)
 
 
-def _unpacked_sources(plan: Plan) -> list[str]:
+def _unpacked_sources(plan: DataPlan) -> list[str]:
     """Return the sources that a plan unpacks on any node, each once."""
     sources: list[str] = []
     for step in plan.steps:
@@ -173,7 +173,7 @@ def _unpacked_sources(plan: Plan) -> list[str]:
 
 
 def _requested_home(
-    snapshot: Snapshot, backup: Backup, request: Request, sources: Sequence[str]
+    snapshot: DataSnapshot, backup: Backup, request: RestoreRequest, sources: Sequence[str]
 ) -> Home | None:
     """Return the home whose data is requested, or None for data that belongs to its nodes.
 
@@ -191,7 +191,7 @@ def _requested_home(
     return None
 
 
-def _saved_homes_of_absent_services(snapshot: Snapshot, backup: Backup) -> dict[str, Home]:
+def _saved_homes_of_absent_services(snapshot: DataSnapshot, backup: Backup) -> dict[str, Home]:
     """Return the homes that a backup records for services which do not exist now."""
     saved_homes = {}
     for part in backup.parts("data"):
@@ -205,7 +205,7 @@ def _saved_homes_of_absent_services(snapshot: Snapshot, backup: Backup) -> dict[
 
 
 def _owner_of(
-    snapshot: Snapshot, source: str, candidates: Collection[Home], service: str | None
+    snapshot: DataSnapshot, source: str, candidates: Collection[Home], service: str | None
 ) -> Home | None:
     """Return the home whose group has a source, and prefer one whose service exists.
 
@@ -264,8 +264,8 @@ def _unpack_steps(backup: Backup, target: _Target) -> list[Unpack]:
 
 
 def _plan_at_home(
-    snapshot: Snapshot, backup: Backup, request: Request, home: Home, origin: str
-) -> Plan:
+    snapshot: DataSnapshot, backup: Backup, request: RestoreRequest, home: Home, origin: str
+) -> DataPlan:
     """Restore the data of a home, on its present node or on a new one.
 
     Parameters:
@@ -309,7 +309,7 @@ def _plan_at_home(
     for step in unpack_steps:
         switches.append(switch(snapshot, node, step.sources))
     # Unpacking comes before any service stops, so a damaged backup or a full disk changes nothing.
-    return Plan([*unpack_steps, *group.restart_on(node, switches)], notes)
+    return DataPlan([*unpack_steps, *group.restart_on(node, switches)], notes)
 
 
 def _saved_read_only_mounts(group: Group, parts: Sequence[Part]) -> list[str]:
@@ -322,7 +322,7 @@ def _saved_read_only_mounts(group: Group, parts: Sequence[Part]) -> list[str]:
 
 
 def _outside_of(
-    snapshot: Snapshot, node: str, sources: Sequence[str], restored: Collection[str]
+    snapshot: DataSnapshot, node: str, sources: Sequence[str], restored: Collection[str]
 ) -> list[str]:
     """Return the sources that are neither restored themselves, nor inside a restored one."""
     outside = []
@@ -333,14 +333,14 @@ def _outside_of(
     return outside
 
 
-def _has_the_rest(snapshot: Snapshot, home: Home, restored: Collection[str]) -> bool:
+def _has_the_rest(snapshot: DataSnapshot, home: Home, restored: Collection[str]) -> bool:
     """Return whether a home's node still has all of its data that is not restored."""
     rest = _outside_of(snapshot, home.node, home.data, restored)
     return snapshot.is_intact(replace(home, data=rest))
 
 
 def _targets(
-    backup: Backup, request: Request, selected: Mapping[str, Sequence[str]]
+    backup: Backup, request: RestoreRequest, selected: Mapping[str, Sequence[str]]
 ) -> list[_Target]:
     """Give each node its own files back, or give the node of `--node` those of one origin."""
     if not request.node:
@@ -350,8 +350,8 @@ def _targets(
 
 
 def _plan_per_node(
-    snapshot: Snapshot, backup: Backup, request: Request, targets: Sequence[_Target]
-) -> Plan:
+    snapshot: DataSnapshot, backup: Backup, request: RestoreRequest, targets: Sequence[_Target]
+) -> DataPlan:
     """Restore data that has no home, such as that of a global service or of several replicas."""
     unpack_steps: list[Unpack] = []
     affected_homes: list[Home] = []
@@ -371,10 +371,10 @@ def _plan_per_node(
     ]
     if affected_homes:  # Their data has to be marked again, because it gets other files.
         steps.append(SetHomes(affected_homes, labels={}))
-    return Plan([*unpack_steps, *with_restarts(snapshot, affected_homes, steps)], notes)
+    return DataPlan([*unpack_steps, *with_restarts(snapshot, affected_homes, steps)], notes)
 
 
-def _require_local_disk(snapshot: Snapshot, target: _Target) -> None:
+def _require_local_disk(snapshot: DataSnapshot, target: _Target) -> None:
     """Raise UsageError unless a target's node answers, and would get the files on its own disk."""
     node = target.node
     if node not in snapshot.copies:
@@ -390,7 +390,7 @@ def _require_local_disk(snapshot: Snapshot, target: _Target) -> None:
             )
 
 
-def _homes_sharing_data(snapshot: Snapshot, target: _Target) -> list[Home]:
+def _homes_sharing_data(snapshot: DataSnapshot, target: _Target) -> list[Home]:
     """Return the homes on a target's node whose data overlaps with its sources.
 
     Raises:

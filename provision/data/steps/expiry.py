@@ -12,7 +12,7 @@ from provision.data.contents import Backup, Entry
 from provision.data.inventory import retention
 from provision.data.inventory.retention import Key
 from provision.data.restic import Repository
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.data.steps.saving import BackupRun
 from provision.errors import DataError
 from provision.notices import Notice
@@ -29,7 +29,7 @@ class Expire(Step[BackupRun]):
     """
 
     keep: Mapping[str, int]
-    snapshot: Snapshot = field(repr=False)
+    snapshot: DataSnapshot = field(repr=False)
     emptied: Collection[Key] = ()
 
     def describe(self) -> str:

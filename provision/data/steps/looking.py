@@ -12,7 +12,7 @@ from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import Node
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
-from provision.data.snapshot import Snapshot, declared_mounts
+from provision.data.snapshot import DataSnapshot, declared_mounts
 from provision.errors import ProvisionError
 from provision.notices import Notice
 from provision.stacks import final_look
@@ -32,7 +32,7 @@ class LookAgain(Step[Operation]):
         named: the nodes and sources that the plan has named. Their parts count too.
     """
 
-    before: Snapshot = field(repr=False)
+    before: DataSnapshot = field(repr=False)
     services: Sequence[str]
     switched: Mapping[str, Sequence[str]]
     named: Collection[tuple[str, str]]

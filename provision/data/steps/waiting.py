@@ -14,7 +14,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import latest_error
 from provision.data.observe import observe
-from provision.data.snapshot import Snapshot
+from provision.data.snapshot import DataSnapshot
 from provision.errors import MachineError
 from provision.notices import Notice
 from provision.stacks.specs import mounts
@@ -67,7 +67,7 @@ class AwaitServices(Step[Operation]):
 SWAP_HINT = "run `provision cluster restore --volume NAME --from OLD --node NEW` for such a volume"
 
 
-def swapped_replicas(snapshot: Snapshot, services: Collection[str]) -> Iterator[str]:
+def swapped_replicas(snapshot: DataSnapshot, services: Collection[str]) -> Iterator[str]:
     """Name the replicas that Swarm may have started away from the volume of their slot."""
     running = [container for container in snapshot.containers if container.is_running]
     for container in running:

@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 from provision.cluster.images.names import version_name
-from provision.stacks.planning.plan import Plan
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.planning.plan import StackPlan
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.steps import Step
 from provision.stacks.steps.images import NameImage, SendImage
 
@@ -33,7 +33,7 @@ class Build:
 
 
 def deliver(
-    plan: Plan,
+    plan: StackPlan,
     needed_on: Mapping[str, Collection[str]],
     chosen: Mapping[str, Build],
     built: Mapping[str, str],
@@ -61,7 +61,7 @@ def deliver(
             yield NameImage(version, new_builds[version])
 
 
-def _earlier_build(snapshot: Snapshot, version: str) -> Build:
+def _earlier_build(snapshot: StackSnapshot, version: str) -> Build:
     """Return the build to which an earlier deployment has given a tag."""
     name = version.rpartition("-")[0]
     for stored_name in (version, name):
@@ -72,7 +72,7 @@ def _earlier_build(snapshot: Snapshot, version: str) -> Build:
 
 
 def _send(
-    snapshot: Snapshot, version: str, build: Build, nodes: Collection[str], *, is_new: bool
+    snapshot: StackSnapshot, version: str, build: Build, nodes: Collection[str], *, is_new: bool
 ) -> SendImage | None:
     """Return the step that gives nodes a build under its own tag, or None if none can get it.
 
@@ -93,7 +93,7 @@ def _send(
     return SendImage(version, build.content, lacking, build.aliases, origin)
 
 
-def _holders(snapshot: Snapshot, version: str, build: Build) -> set[str]:
+def _holders(snapshot: StackSnapshot, version: str, build: Build) -> set[str]:
     """Return the nodes that have a build under any of its names."""
     holders = set()
     for name in (version, *build.aliases):
@@ -103,7 +103,7 @@ def _holders(snapshot: Snapshot, version: str, build: Build) -> set[str]:
     return holders
 
 
-def _warn_of_silent_nodes(plan: Plan, version: str, nodes: Collection[str]) -> None:
+def _warn_of_silent_nodes(plan: StackPlan, version: str, nodes: Collection[str]) -> None:
     silent = [node for node in plan.snapshot.silent if node in nodes]
     if silent:
         plan.warn_of_image(

@@ -18,17 +18,17 @@ from provision.stacks.planning.carry_over import carry_over, is_carried_over
 from provision.stacks.planning.fitting import fit
 from provision.stacks.planning.images import Images, written_name
 from provision.stacks.planning.mounts import Mounts
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.rollout import Rollout
-from provision.stacks.request import Request
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.request import StackRequest
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, changes, container, mounts, replaces_tasks
 from provision.stacks.steps import Step
 from provision.stacks.steps.history import Amend, Record, RecordFirst, Select
 from provision.stacks.steps.images import NoteVolumes, unmounted_note
 
 
-def plan_deployment(snapshot: Snapshot, request: Request) -> Plan:
+def plan_deployment(snapshot: StackSnapshot, request: StackRequest) -> StackPlan:
     """Return the plan of a deployment.
 
     Raises:
@@ -36,7 +36,7 @@ def plan_deployment(snapshot: Snapshot, request: Request) -> Plan:
         UsageError: the deployment could lose data.
         TaskFailed: an existing object cannot change as the files want.
     """
-    plan = Plan(snapshot, can_roll_back=True)
+    plan = StackPlan(snapshot, can_roll_back=True)
     mistakes = Mistakes()
     # The planner runs again after each round of questions, so it must not change the request.
     stack = replace(request.stack, **copy.deepcopy(request.stack.data()))
@@ -78,14 +78,14 @@ def _service_names(stack: Stack) -> list[str]:
     return [spec["Name"] for spec in stack.services]
 
 
-def _objects_without(snapshot: Snapshot, services: Collection[str]) -> SwarmObjects:
+def _objects_without(snapshot: StackSnapshot, services: Collection[str]) -> SwarmObjects:
     """Return the swarm's objects without some services, whose names and ports become free."""
     staying = [row for row in snapshot.objects.services if row["Spec"]["Name"] not in services]
     return replace(snapshot.objects, services=staying)
 
 
 def _choose_images(
-    snapshot: Snapshot, stack: Stack, images: Images, without_command: Collection[str]
+    snapshot: StackSnapshot, stack: Stack, images: Images, without_command: Collection[str]
 ) -> None:
     """Give the services the images and commands with which they are compared to what runs."""
     images.choose(stack.services)
@@ -95,7 +95,7 @@ def _choose_images(
 
 
 def _pin_images(
-    snapshot: Snapshot, stack: Stack, images: Images, without_command: Collection[str]
+    snapshot: StackSnapshot, stack: Stack, images: Images, without_command: Collection[str]
 ) -> None:
     """Give the services that get new tasks their exact images, and those images' commands."""
     with_new_tasks = [spec for spec in stack.services if _gets_new_tasks(snapshot, spec)]
@@ -105,7 +105,7 @@ def _pin_images(
             images.add_command(spec, pulls=True)
 
 
-def _carried_over(plan: Plan, stack: Stack) -> Stack:
+def _carried_over(plan: StackPlan, stack: Stack) -> Stack:
     """Return the stack with what its running services keep."""
     snapshot = plan.snapshot
     long_running = []
@@ -122,7 +122,7 @@ def _carried_over(plan: Plan, stack: Stack) -> Stack:
     return carry_over(stack, snapshot.live, long_running, plan.warn)
 
 
-def _gets_new_tasks(snapshot: Snapshot, spec: Row) -> bool:
+def _gets_new_tasks(snapshot: StackSnapshot, spec: Row) -> bool:
     """Return whether a service's tasks are replaced, or have never worked in this version."""
     name = spec["Name"]
     if name not in snapshot.live:
@@ -136,7 +136,7 @@ def _gets_new_tasks(snapshot: Snapshot, spec: Row) -> bool:
     return "failed" in states or "rejected" in states
 
 
-def _runs_as_released(snapshot: Snapshot, name: str) -> bool:
+def _runs_as_released(snapshot: StackSnapshot, name: str) -> bool:
     """Return whether a service has the Spec of the current release, which was seen to work."""
     release = snapshot.releases.current
     if release is None or name not in release.services:
@@ -145,7 +145,7 @@ def _runs_as_released(snapshot: Snapshot, name: str) -> bool:
 
 
 def _update_releases_first(
-    snapshot: Snapshot, request: Request, stack: Stack, *, has_changes: bool
+    snapshot: StackSnapshot, request: StackRequest, stack: Stack, *, has_changes: bool
 ) -> list[Step]:
     """Return the steps that come first, so that a rollback after a failure finds its release."""
     mark_as_not_running = Select(number=None, is_running=False)
@@ -163,7 +163,7 @@ def _update_releases_first(
     return [mark_as_not_running]
 
 
-def _lacks_first_release(snapshot: Snapshot, request: Request) -> bool:
+def _lacks_first_release(snapshot: StackSnapshot, request: StackRequest) -> bool:
     """Return whether the stack works without a release, so that there would be no way back."""
     if snapshot.releases.current or request.options.detach:
         return False
@@ -172,7 +172,7 @@ def _lacks_first_release(snapshot: Snapshot, request: Request) -> bool:
     return all(snapshot.health(name).is_healthy for name in snapshot.running)
 
 
-def _is_partly_deployed(snapshot: Snapshot, stack: Stack) -> bool:
+def _is_partly_deployed(snapshot: StackSnapshot, stack: Stack) -> bool:
     """Return whether an earlier deployment has ended while it waited for a dependency.
 
     That shows in a service that does not exist, while one that it waits for was deployed.
@@ -187,7 +187,7 @@ def _is_partly_deployed(snapshot: Snapshot, stack: Stack) -> bool:
     return False
 
 
-def _late_jobs(snapshot: Snapshot) -> list[str]:
+def _late_jobs(snapshot: StackSnapshot) -> list[str]:
     """Return the services of the current release that finished only after its deployment."""
     release = snapshot.releases.current
     if release is None:
@@ -202,7 +202,7 @@ def _late_jobs(snapshot: Snapshot) -> list[str]:
     return late_jobs
 
 
-def _record_release(snapshot: Snapshot, stack: Stack) -> Record:
+def _record_release(snapshot: StackSnapshot, stack: Stack) -> Record:
     """Return the step that records the stack as a release, once it is seen to work."""
     late_jobs = _late_jobs(snapshot)
     run_once = [spec["Name"] for spec in stack.services if _runs_once(spec)]
@@ -216,7 +216,7 @@ def _runs_once(spec: Row) -> bool:
     return never_restarts and bool(replicas(spec)) and not is_server(spec)
 
 
-def _note_volumes(plan: Plan, stack: Stack, images: Images) -> list[Step]:
+def _note_volumes(plan: StackPlan, stack: Stack, images: Images) -> list[Step]:
     """Name the ``VOLUME``s that are not kept, until a service was deployed with that image.
 
     For images that no node has yet, return the step that does so once the tasks have started.

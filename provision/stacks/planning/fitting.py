@@ -16,12 +16,12 @@ from provision.access.homes import constraints, replicas
 from provision.cluster.survey.answers import meets
 from provision.compose.stack import Stack
 from provision.stacks.planning.carry_over import UNTIL, is_carried_over
-from provision.stacks.planning.plan import Plan
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.planning.plan import StackPlan
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, Spec, container
 
 
-def fit(stack: Stack, snapshot: Snapshot, warn: Callable[[str], None]) -> Stack:
+def fit(stack: Stack, snapshot: StackSnapshot, warn: Callable[[str], None]) -> Stack:
     """Return the stack as it can run."""
     stack = replace(stack, services=copy.deepcopy(stack.services))
     without_ipvs = snapshot.without_ipvs
@@ -34,7 +34,7 @@ def fit(stack: Stack, snapshot: Snapshot, warn: Callable[[str], None]) -> Stack:
     return stack
 
 
-def _avoid_routing_mesh(stack: Stack, snapshot: Snapshot, warn: Callable[[str], None]) -> None:
+def _avoid_routing_mesh(stack: Stack, snapshot: StackSnapshot, warn: Callable[[str], None]) -> None:
     """Give services the endpoint mode dnsrr and ports in mode host, which need no IPVS."""
     adapted = []
     sections = stack.sections.get("services", ())
@@ -70,7 +70,7 @@ def _was_adapted(spec: Row, old: Row | None) -> bool:
     return all({**port, "PublishMode": "host"} in published for port in _ingress_ports(spec))
 
 
-def _fits_host_mode(spec: Row, snapshot: Snapshot) -> bool:
+def _fits_host_mode(spec: Row, snapshot: StackSnapshot) -> bool:
     """Return whether all replicas can run with ports in mode host, which allow one per node."""
     if not _ingress_ports(spec):
         return True
@@ -108,7 +108,7 @@ def _in_host_mode(port: Mapping[str, Any]) -> str:
     return f"{{target: {port['TargetPort']}{published}{protocol}, mode: host}}"
 
 
-def _fit_update_order(spec: Spec, snapshot: Snapshot, warn: Callable[[str], None]) -> None:
+def _fit_update_order(spec: Spec, snapshot: StackSnapshot, warn: Callable[[str], None]) -> None:
     """Replace start-first where the new task would wait forever for the old one's port."""
     ports = spec["EndpointSpec"].get("Ports", ())
     host_ports = [port for port in ports if port["PublishMode"] == "host"]
@@ -132,7 +132,7 @@ def _ingress_ports(spec: Row) -> list[dict[str, Any]]:
     return [port for port in ports if port["PublishMode"] == "ingress"]
 
 
-def _count_usable_nodes(spec: Row, snapshot: Snapshot) -> int:
+def _count_usable_nodes(spec: Row, snapshot: StackSnapshot) -> int:
     """Return the number of active nodes that meet a service's constraints."""
     count = 0
     for _, node in snapshot.layout.entries:
@@ -143,7 +143,7 @@ def _count_usable_nodes(spec: Row, snapshot: Snapshot) -> int:
 
 
 def warn_of_new_addresses(
-    plan: Plan, stack: Stack, specs: Mapping[str, Row], restarted: Collection[str]
+    plan: StackPlan, stack: Stack, specs: Mapping[str, Row], restarted: Collection[str]
 ) -> None:
     """Name the services that may remember the address of a task that is replaced.
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from provision.access import homes
 from provision.cluster.placement.rules import allowed
 from provision.stacks.planning.home_rules import why_one_per_node
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Spec
 
 
@@ -23,7 +23,11 @@ class _EarlierData:
 
 
 def freeze(
-    snapshot: Snapshot, spec: Spec, former: str, specs: Mapping[str, Spec], orphans: Collection[str]
+    snapshot: StackSnapshot,
+    spec: Spec,
+    former: str,
+    specs: Mapping[str, Spec],
+    orphans: Collection[str],
 ) -> None:
     """Label a service with those of its read-only mounts that have been its data.
 
@@ -49,7 +53,7 @@ def freeze(
         spec["Labels"][homes.FROZEN] = json.dumps(sorted(frozen))
 
 
-def _earlier_data(snapshot: Snapshot, service: str) -> _EarlierData | None:
+def _earlier_data(snapshot: StackSnapshot, service: str) -> _EarlierData | None:
     """Return the data of a service that has a home or one replica, or has left its home behind."""
     old = snapshot.running.get(service)
     home = snapshot.layout.records.get(service)
@@ -66,7 +70,7 @@ def _earlier_data(snapshot: Snapshot, service: str) -> _EarlierData | None:
 
 
 def _data_of_former_writer(
-    snapshot: Snapshot, service: str, specs: Mapping[str, Spec]
+    snapshot: StackSnapshot, service: str, specs: Mapping[str, Spec]
 ) -> _EarlierData | None:
     """Return the data that a reader has followed to another's home, which no longer includes it."""
     old = snapshot.running.get(service)
@@ -83,7 +87,7 @@ def _data_of_former_writer(
 
 
 def _data_of_former_reader(
-    snapshot: Snapshot, spec: Spec, orphans: Collection[str]
+    snapshot: StackSnapshot, spec: Spec, orphans: Collection[str]
 ) -> _EarlierData | None:
     """Return the frozen data that a new service reads, of a service that it may replace.
 
@@ -96,14 +100,14 @@ def _data_of_former_reader(
     return None
 
 
-def _was_kept_away(snapshot: Snapshot, spec: Spec, home: homes.Home) -> bool:
+def _was_kept_away(snapshot: StackSnapshot, spec: Spec, home: homes.Home) -> bool:
     """Return whether a reader's settings have cost it a home that still has the data."""
     if homes.data_of(spec) or _may_stay(snapshot, spec, home.node):
         return False
     return home.is_on(home.node, snapshot.copies)
 
 
-def _may_stay(snapshot: Snapshot, spec: Spec, node: str) -> bool:
+def _may_stay(snapshot: StackSnapshot, spec: Spec, node: str) -> bool:
     """Return whether the files let a service run on one node. A reader is free to leave it."""
     count = homes.replicas(spec)
     if count is None or not node:

@@ -10,7 +10,7 @@ from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
 from provision.stacks.planning.known_data import KnownData, refuse_silent_holders
 from provision.stacks.planning.node_choice import NodeChoice, ServiceData
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.specs import STOPPED
 from provision.stacks.steps.data import CloseHome, SetHome
 
@@ -26,7 +26,7 @@ class HomeRecords:
         advice: how to end the wait of the first of these services.
     """
 
-    def __init__(self, plan: Plan, known: KnownData, node_choice: NodeChoice) -> None:
+    def __init__(self, plan: StackPlan, known: KnownData, node_choice: NodeChoice) -> None:
         self._plan = plan
         self._layout = plan.snapshot.layout
         self._known = known

@@ -18,9 +18,9 @@ from provision.cluster.placement.rules import allowed, candidates
 from provision.errors import TaskFailed
 from provision.notices import Notice
 from provision.stacks.planning.deliveries import Build, deliver
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.stored_images import StoredImages
-from provision.stacks.request import Request
+from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import AskImage, AskRegistry, Image
 from provision.stacks.specs import Row, Spec, container, image_of, short_name
 from provision.stacks.steps import Step
@@ -76,7 +76,7 @@ class _ImageInUse:
 class Images:
     """The images of one plan. Its methods change the Specs that they get."""
 
-    def __init__(self, plan: Plan, request: Request) -> None:
+    def __init__(self, plan: StackPlan, request: StackRequest) -> None:
         self._plan = plan
         self._snapshot = plan.snapshot
         self._request = request

@@ -9,7 +9,7 @@ from provision.access.homes import Copies, Home, Spec, data_of, read_only
 from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
 from provision.stacks.planning.volume_options import missing_externals
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import StackSnapshot
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,7 +22,7 @@ class KnownData:
         planned_homes: the homes that the plan has kept or chosen so far, by service.
     """
 
-    snapshot: Snapshot
+    snapshot: StackSnapshot
     copies: Copies
     renamed: Mapping[str, str]
     planned_homes: dict[str, Home] = field(default_factory=dict)
@@ -60,7 +60,7 @@ class KnownData:
         return all(_has_source(self.snapshot, home, source) for source in data)
 
 
-def _has_source(snapshot: Snapshot, home: Home, source: str) -> bool:
+def _has_source(snapshot: StackSnapshot, home: Home, source: str) -> bool:
     """Return whether a volume or path is a home's data, or a part of it."""
     return any(snapshot.contains(outer, source) for outer in home.data)
 
@@ -114,7 +114,7 @@ def refuse_silent_holders(known: KnownData, spec: Spec, source: str) -> None:
     )
 
 
-def _possible_silent_holders(snapshot: Snapshot, spec: Spec, source: str) -> list[str]:
+def _possible_silent_holders(snapshot: StackSnapshot, spec: Spec, source: str) -> list[str]:
     """Return the nodes that do not answer, may have a source, and meet a service's constraints."""
     holders = snapshot.silent_holders_for(spec, source)
     if not holders and source in missing_externals(snapshot, spec):

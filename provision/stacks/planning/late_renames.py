@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 from provision.access.homes import replicas
 from provision.stacks.planning import writers
-from provision.stacks.planning.plan import Plan
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.planning.plan import StackPlan
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import STOPPED, Row, started_beside
 
 
@@ -26,7 +26,7 @@ class LateRename:
 
 
 def find_late_renames(
-    plan: Plan, specs: Mapping[str, Row], leaving: Collection[str]
+    plan: StackPlan, specs: Mapping[str, Row], leaving: Collection[str]
 ) -> list[LateRename]:
     """Return the renames that the removal of some services finishes, and warn of their cost.
 
@@ -56,7 +56,7 @@ def find_late_renames(
     return renames
 
 
-def _contested_data(snapshot: Snapshot, new: Row, old_name: str) -> list[str]:
+def _contested_data(snapshot: StackSnapshot, new: Row, old_name: str) -> list[str]:
     """Return the data that a service and the one beside which it has started may yet overwrite."""
     if snapshot.services[old_name]["ID"] not in started_beside(new):
         return []

@@ -1,6 +1,6 @@
 """Name the files that the tasks of a stack may no longer see after a plan has run.
 
-The final look fails for each such file that ``Plan.left_behind`` lacks, as
+The final look fails for each such file that ``StackPlan.left_behind`` lacks, as
 docs/reference/data-rules.md explains.
 """
 
@@ -13,10 +13,10 @@ from provision.access import homes
 from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.notices import Notice, Severity
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.volumes import kept_volumes
 from provision.stacks.planning.writers import possible_nodes, written
-from provision.stacks.snapshot import Container, Snapshot
+from provision.stacks.snapshot import Container, StackSnapshot
 from provision.stacks.specs import SCRATCH, Row, file_targets, is_disposable, is_within, mounts
 
 _DISPOSE = f"the label `{homes.SETTING}: {homes.DISPOSABLE}`"
@@ -55,12 +55,12 @@ def _mounted(spec: Row) -> set[str]:
     return {*written(spec), *homes.read_only(spec)}
 
 
-def _is_part_of_any(snapshot: Snapshot, source: str, others: Iterable[str]) -> bool:
+def _is_part_of_any(snapshot: StackSnapshot, source: str, others: Iterable[str]) -> bool:
     """Return whether a source is one of the others, or lies inside one."""
     return any(snapshot.contains(other, source) for other in others)
 
 
-def name_unused_data(plan: Plan, after: Mapping[str, Row], renamed: Mapping[str, str]) -> None:
+def name_unused_data(plan: StackPlan, after: Mapping[str, Row], renamed: Mapping[str, str]) -> None:
     """Warn of the data that services no longer mount. ``after`` has all of the stack's services."""
     snapshot = plan.snapshot
     if not snapshot.running:  # The stack is new, but may be another one under a new name.
@@ -87,7 +87,7 @@ def name_unused_data(plan: Plan, after: Mapping[str, Row], renamed: Mapping[str,
             _name_displaced_data(plan, old, new, still_mounted)
 
 
-def _possible_holders(snapshot: Snapshot, spec: Row, source: str) -> list[str]:
+def _possible_holders(snapshot: StackSnapshot, spec: Row, source: str) -> list[str]:
     """Return the nodes with files in a source, or else a service's nodes that do not answer."""
     holders = snapshot.holders(source)
     if holders:
@@ -95,7 +95,9 @@ def _possible_holders(snapshot: Snapshot, spec: Row, source: str) -> list[str]:
     return sorted(possible_nodes(snapshot, spec) - snapshot.copies.keys())
 
 
-def _name_displaced_data(plan: Plan, old: Row, new: Row, still_mounted: Collection[str]) -> None:
+def _name_displaced_data(
+    plan: StackPlan, old: Row, new: Row, still_mounted: Collection[str]
+) -> None:
     """Warn of data that the stack still mounts, but that a service no longer finds at its target.
 
     Either the target gets another source, or a new mount inside it hides some of the files.
@@ -126,7 +128,7 @@ def _added_targets(old: Row, new: Row) -> set[str]:
     return new_targets - old_targets - kept_volumes(new).keys()
 
 
-def _name_data_of_other_stacks(plan: Plan, spec: Row) -> None:
+def _name_data_of_other_stacks(plan: StackPlan, spec: Row) -> None:
     """Name the data that a new stack's service has under another stack's name."""
     snapshot = plan.snapshot
     suffix = spec["Name"].removeprefix(snapshot.stack)  # For shop_db, this is "_db".
@@ -154,7 +156,7 @@ def _source_in_other_stack(source: str, stack: str, other_stack: str) -> str:
     return other_stack + source.removeprefix(stack)
 
 
-def name_unseen_files(plan: Plan, outcome: Outcome) -> None:
+def name_unseen_files(plan: StackPlan, outcome: Outcome) -> None:
     """Warn of the files that a container has now, and that its successor may not get."""
     for name in plan.snapshot.running:
         _name_unseen_files_of(plan, outcome, name)
@@ -162,7 +164,7 @@ def name_unseen_files(plan: Plan, outcome: Outcome) -> None:
         _name_silent_holders(plan, outcome.specs[name])
 
 
-def _name_unseen_files_of(plan: Plan, outcome: Outcome, service: str) -> None:
+def _name_unseen_files_of(plan: StackPlan, outcome: Outcome, service: str) -> None:
     """Warn of the files in a service's containers that may get out of sight, once per source."""
     snapshot = plan.snapshot
     old_mounts = mounts(snapshot.running[service])
@@ -194,7 +196,7 @@ def _name_unseen_files_of(plan: Plan, outcome: Outcome, service: str) -> None:
 
 
 def _has_files_that_matter(
-    snapshot: Snapshot, outcome: Outcome, container: Container, target: str
+    snapshot: StackSnapshot, outcome: Outcome, container: Container, target: str
 ) -> bool:
     """Return whether a container's mount has files that are neither scratch nor disposable."""
     source = container.sources[target]
@@ -208,7 +210,7 @@ def _has_files_that_matter(
     return new is None or not is_disposable(new, target)
 
 
-def _was_left_earlier(snapshot: Snapshot, container: Container, source: str) -> bool:
+def _was_left_earlier(snapshot: StackSnapshot, container: Container, source: str) -> bool:
     """Return whether an ended container has a copy that its service no longer uses.
 
     The last container of a service without replicas outlasts moves and other mounts.
@@ -224,14 +226,14 @@ def _was_left_earlier(snapshot: Snapshot, container: Container, source: str) -> 
     return home.node != container.node and _is_part_of_any(snapshot, source, home.data)
 
 
-def _is_already_named(plan: Plan, node: str, source: str) -> bool:
+def _is_already_named(plan: StackPlan, node: str, source: str) -> bool:
     """Return whether a note already says that a node's source, or one around it, is left behind."""
     named = [named_source for named_node, named_source in plan.left_behind if named_node == node]
     return _is_part_of_any(plan.snapshot, source, named)
 
 
 def _stays_in_sight(
-    snapshot: Snapshot, outcome: Outcome, container: Container, source: str
+    snapshot: StackSnapshot, outcome: Outcome, container: Container, source: str
 ) -> bool:
     """Return whether a container's successor is certain to see a source on the container's node.
 
@@ -250,7 +252,7 @@ def _stays_in_sight(
     )
 
 
-def _outlasts_plan(snapshot: Snapshot, outcome: Outcome, container: Container) -> bool:
+def _outlasts_plan(snapshot: StackSnapshot, outcome: Outcome, container: Container) -> bool:
     """Return whether a container is still its service's latest one after the plan."""
     name = container.service
     if name not in outcome.specs or name in outcome.restarted:
@@ -266,7 +268,7 @@ def _outlasts_plan(snapshot: Snapshot, outcome: Outcome, container: Container) -
     return container.node in outcome.nodes[name]
 
 
-def _will_see(snapshot: Snapshot, outcome: Outcome, spec: Row, node: str, source: str) -> bool:
+def _will_see(snapshot: StackSnapshot, outcome: Outcome, spec: Row, node: str, source: str) -> bool:
     """Return whether a service is certain to have a task with a node's source."""
     name = spec["Name"]
     if not _is_part_of_any(snapshot, source, _mounted(spec)):
@@ -312,7 +314,7 @@ def _left_files_warning(service: str, source: str, nodes: list[str], outcome: Ou
     )
 
 
-def _name_silent_holders(plan: Plan, spec: Row) -> None:
+def _name_silent_holders(plan: StackPlan, spec: Row) -> None:
     """Warn if a service begins to use data that only a node that does not answer may have."""
     snapshot = plan.snapshot
     name = spec["Name"]
@@ -334,7 +336,7 @@ def _name_silent_holders(plan: Plan, spec: Row) -> None:
             )
 
 
-def _sources_in_use(snapshot: Snapshot) -> set[str]:
+def _sources_in_use(snapshot: StackSnapshot) -> set[str]:
     """Return the volumes and paths to which the stack's present containers can write."""
     sources: set[str] = set()
     for service in snapshot.running:

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 
 from provision.access.homes import Copies, Copy, driver_of, labels_of, replicas
 from provision.agent.docker.service_state import is_job
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.service_changes import ServiceChanges, may_end_tasks
 from provision.stacks.planning.volume_options import asks_for_memory, is_in_memory
-from provision.stacks.snapshot import Container, Snapshot
+from provision.stacks.snapshot import Container, StackSnapshot
 from provision.stacks.specs import Row, is_external, named_volumes, stack_of
 from provision.stacks.steps import Step
 from provision.stacks.steps.data import AwaitStop
@@ -55,7 +55,7 @@ class MemoryVolumes:
         leaving: the services that the plan removes.
     """
 
-    def __init__(self, plan: Plan, specs: Mapping[str, Row], leaving: Collection[str]) -> None:
+    def __init__(self, plan: StackPlan, specs: Mapping[str, Row], leaving: Collection[str]) -> None:
         self._plan = plan
         self._snapshot = plan.snapshot
         self._specs = specs
@@ -162,7 +162,7 @@ def _is_plain(mount: Row) -> bool:
     return driver_of(mount) == ("local", {})
 
 
-def _users(snapshot: Snapshot, volume: str) -> list[Container]:
+def _users(snapshot: StackSnapshot, volume: str) -> list[Container]:
     """Return the containers that mount a volume, running or not."""
     return [c for c in snapshot.containers if any(mount.source == volume for mount in c.mounts)]
 

@@ -19,10 +19,10 @@ from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location
 from provision.notices import Notice
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.sent_files import SentFiles
-from provision.stacks.request import ProjectPath, Request
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.request import ProjectPath, StackRequest
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, Spec, binds, file_targets, is_within, mounts, stack_folder
 
 SEED = "provision.seed"
@@ -66,7 +66,7 @@ class Mounts:
         seeds: the project's paths with the first contents of the stack's folders, by folder.
     """
 
-    def __init__(self, plan: Plan, request: Request, stack: Stack) -> None:
+    def __init__(self, plan: StackPlan, request: StackRequest, stack: Stack) -> None:
         snapshot = plan.snapshot
         self._plan = plan
         self._snapshot = snapshot
@@ -369,7 +369,7 @@ def _join(node_path: str, outer: str, source: str) -> str:
     return node_path + source.rstrip("/").removeprefix(outer.rstrip("/"))
 
 
-def _known_data(snapshot: Snapshot) -> set[str]:
+def _known_data(snapshot: StackSnapshot) -> set[str]:
     """Return the sources that are data according to homes, services and the record of usage.
 
     They need not exist: a developer's files must not replace data that is lost or out of reach.
@@ -385,7 +385,7 @@ def _known_data(snapshot: Snapshot) -> set[str]:
     return data
 
 
-def _bound_sources(snapshot: Snapshot) -> set[str]:
+def _bound_sources(snapshot: StackSnapshot) -> set[str]:
     """Return the paths that the services of any stack mount."""
     sources: set[str] = set()
     for spec in snapshot.layout.specs.values():

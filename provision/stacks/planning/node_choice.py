@@ -21,7 +21,7 @@ from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.placement.rules import candidates
 from provision.errors import UsageError
 from provision.stacks.planning.known_data import KnownData
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.specs import is_within, overlapping
 from provision.terminal import clean
 
@@ -136,7 +136,7 @@ class NodeChoice:
         staying: the nodes of running services whose homes the user has yet to choose.
     """
 
-    def __init__(self, plan: Plan, known: KnownData) -> None:
+    def __init__(self, plan: StackPlan, known: KnownData) -> None:
         self._plan = plan
         self._layout = plan.snapshot.layout
         self._known = known

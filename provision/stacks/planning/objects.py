@@ -8,13 +8,13 @@ from provision.agent.docker.stack_parts import CREATE_COMMANDS, conflict, unused
 from provision.compose.conflicts import SwarmObjects
 from provision.compose.stack import Stack
 from provision.errors import TaskFailed
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, Spec, stack_of
 from provision.stacks.steps.objects import Create, RemoveUnused
 from provision.verify.checks.network import MTU_OPTION
 
 
-def creations(snapshot: Snapshot, stack: Stack) -> Iterator[Create]:
+def creations(snapshot: StackSnapshot, stack: Stack) -> Iterator[Create]:
     """Yield a step per missing object. Raises TaskFailed if one cannot be as the files want it."""
     commands_for_externals = []
     for kind, existing in _by_kind_and_name(snapshot.objects).items():
@@ -60,7 +60,7 @@ def _with_mtu(network: Spec, mtu: int) -> Spec:
 
 
 def expiry(
-    snapshot: Snapshot, stack: Stack | None, forgotten: Collection[str] = ()
+    snapshot: StackSnapshot, stack: Stack | None, forgotten: Collection[str] = ()
 ) -> RemoveUnused:
     """Return the step that removes old secrets and configs.
 

@@ -34,7 +34,7 @@ from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.home_records import HomeRecords
 from provision.stacks.planning.known_data import KnownData, other_homes_to_follow
 from provision.stacks.planning.node_choice import NodeChoice
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.writers import written
 from provision.stacks.specs import binds, changes, container, is_within, overlapping
 from provision.stacks.steps.data import CreateFolder
@@ -55,7 +55,7 @@ class Placement:
         new_homes, closures, moving: as in ``HomeRecords``.
     """
 
-    def __init__(self, plan: Plan, copies: Copies, renamed: Mapping[str, str]) -> None:
+    def __init__(self, plan: StackPlan, copies: Copies, renamed: Mapping[str, str]) -> None:
         self._plan = plan
         self._snapshot = plan.snapshot
         self._layout = plan.snapshot.layout

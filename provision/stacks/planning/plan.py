@@ -8,12 +8,12 @@ from typing import Any
 
 from provision.agent.docker.stack_specs import Changes
 from provision.notices import Notice
-from provision.stacks.snapshot import Question, Snapshot
+from provision.stacks.snapshot import Question, StackSnapshot
 from provision.stacks.steps import Step
 
 
 @dataclass
-class Plan:
+class StackPlan:
     """Steps, and what the user has to know about them.
 
     Attributes:
@@ -25,7 +25,7 @@ class Plan:
         left_behind: the nodes and sources whose files a note says that tasks may no longer see.
     """
 
-    snapshot: Snapshot = field(repr=False)
+    snapshot: StackSnapshot = field(repr=False)
     steps: list[Step] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     image_warnings: list[str] = field(default_factory=list)

@@ -13,7 +13,7 @@ from provision.access import homes
 from provision.agent.cluster.sources import innermost
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.notices import Notice
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import AskOpenFiles, AskProgram, Container, Image, Program
 from provision.stacks.specs import Row, image_of
 from provision.terminal import clean
@@ -42,7 +42,7 @@ def renewed_targets(spec: Row) -> list[str]:
 
 
 def needs_new_volume(
-    plan: Plan, spec: Row, old: Row | None, volume: KeptVolume, image: Image
+    plan: StackPlan, spec: Row, old: Row | None, volume: KeptVolume, image: Image
 ) -> bool:
     """Return whether a service's image gets its own volume. Warn if it may find an old program."""
     if volume.target in renewed_targets(spec):
@@ -76,7 +76,7 @@ def _has_files_of(task: Container, volume: KeptVolume) -> bool:
     return source == volume.name or bool(ANONYMOUS.fullmatch(source))
 
 
-def _has_other_image(plan: Plan, spec: Row, old: Row, image: Image) -> bool:
+def _has_other_image(plan: StackPlan, spec: Row, old: Row, image: Image) -> bool:
     """Return whether an image differs from the one that a service has run last."""
     for task in plan.snapshot.containers_of(old["Name"]):
         present = plan.snapshot.images.get(task.image_id, {}).get(task.node)
@@ -85,14 +85,14 @@ def _has_other_image(plan: Plan, spec: Row, old: Row, image: Image) -> bool:
     return image_of(spec) != image_of(old)
 
 
-def _holds_files_open(plan: Plan, task: Container, target: str) -> bool:
+def _holds_files_open(plan: StackPlan, task: Container, target: str) -> bool:
     """Return whether a task holds a file open in a volume itself, and not in a mount inside it."""
     paths = plan.ask(AskOpenFiles(task.node, task.id, (target,))) or ()
     targets = [mount.target for mount in task.mounts]
     return any(innermost(path, targets) == target for path in paths)
 
 
-def _program(plan: Plan, task: Container, source: str) -> Program | None:
+def _program(plan: StackPlan, task: Container, source: str) -> Program | None:
     if plan.questions:  # The files of a database need not be compared.
         return None
     targets = tuple(mount.target for mount in task.mounts)
@@ -100,7 +100,7 @@ def _program(plan: Plan, task: Container, source: str) -> Program | None:
     return program
 
 
-def _name_generated_files(plan: Plan, spec: Row, volume: KeptVolume, program: Program) -> None:
+def _name_generated_files(plan: StackPlan, spec: Row, volume: KeptVolume, program: Program) -> None:
     text = f"service {spec['Name']} gets {volume.target} from its new image"
     if not program.generated:
         plan.say(Notice.note(f"{text}, because it has only the earlier image's program there"))

@@ -8,11 +8,11 @@ from provision.cluster.images.names import version_name
 from provision.errors import UsageError
 from provision.stacks.planning import objects
 from provision.stacks.planning.images import Images
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.rollout import Rollout
 from provision.stacks.releases import Releases
-from provision.stacks.request import Request
-from provision.stacks.snapshot import Container, Snapshot
+from provision.stacks.request import StackRequest
+from provision.stacks.snapshot import Container, StackSnapshot
 from provision.stacks.specs import image_of, short_name, stack_of
 from provision.stacks.steps.history import Forget
 from provision.stacks.steps.images import RemoveImage
@@ -20,9 +20,9 @@ from provision.stacks.steps.objects import Remove
 from provision.stacks.steps.waiting import AwaitRemoval
 
 
-def plan_removal(snapshot: Snapshot, request: Request) -> Plan:
+def plan_removal(snapshot: StackSnapshot, request: StackRequest) -> StackPlan:
     """Return the plan that removes a stack. The request has no services."""
-    plan = Plan(snapshot)
+    plan = StackPlan(snapshot)
     rollout = Rollout(plan, request, Images(plan, request), leaving=snapshot.running, named=())
     plan.steps += rollout.steps(seeds={}, is_unproven=False)
     rows_by_kind = {
@@ -40,13 +40,13 @@ def plan_removal(snapshot: Snapshot, request: Request) -> Plan:
     return plan
 
 
-def plan_pruning(snapshot: Snapshot, keep: int) -> Plan:
+def plan_pruning(snapshot: StackSnapshot, keep: int) -> StackPlan:
     """Return the plan that keeps some releases and their builds. Raises UsageError."""
     if not (snapshot.live or snapshot.releases.current):
         raise UsageError(
             f"there is no stack {snapshot.stack}", hint="run `provision docker stack ls`"
         )
-    plan = Plan(snapshot)
+    plan = StackPlan(snapshot)
     releases = snapshot.releases.by_id
     forgotten_ids = list(releases)[:-keep]  # The current release is the last one.
     for release_id in forgotten_ids:
@@ -61,7 +61,7 @@ def plan_pruning(snapshot: Snapshot, keep: int) -> Plan:
     return plan
 
 
-def _needed_tags(snapshot: Snapshot, forgotten_ids: Collection[str]) -> set[str]:
+def _needed_tags(snapshot: StackSnapshot, forgotten_ids: Collection[str]) -> set[str]:
     """Return the images of the services and the remaining releases of all stacks, as tags."""
     images: set[str] = set()
     releases_of_all_stacks = Releases(snapshot.objects.configs, "").by_id
@@ -76,7 +76,7 @@ def _needed_tags(snapshot: Snapshot, forgotten_ids: Collection[str]) -> set[str]
     return {short_name(image.partition("@")[0]) for image in images}
 
 
-def _remove_build(snapshot: Snapshot, tag: str) -> Iterator[RemoveImage]:
+def _remove_build(snapshot: StackSnapshot, tag: str) -> Iterator[RemoveImage]:
     """Yield a step per node on which a tag is that of a build, and nothing depends on it."""
     plain_name = tag.rpartition("-")[0]
     for node, image in snapshot.images[tag].items():
@@ -94,6 +94,6 @@ def _remove_build(snapshot: Snapshot, tag: str) -> Iterator[RemoveImage]:
         yield RemoveImage(node, tag, [container.id for container in containers])
 
 
-def _containers_with_image(snapshot: Snapshot, node: str, tag: str) -> list[Container]:
+def _containers_with_image(snapshot: StackSnapshot, node: str, tag: str) -> list[Container]:
     on_node = [container for container in snapshot.containers if container.node == node]
     return [container for container in on_node if short_name(container.image_name) == tag]

@@ -14,9 +14,9 @@ from provision.agent.docker.registries import full_name, split_name
 from provision.errors import UsageError
 from provision.stacks.planning import writers
 from provision.stacks.planning.images import written_name
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.volumes import inherit
-from provision.stacks.snapshot import AskIsGone, AskLockFiles, Snapshot
+from provision.stacks.snapshot import AskIsGone, AskLockFiles, StackSnapshot
 from provision.stacks.specs import Row, changes, container, mounts
 
 _PURPOSE = (
@@ -62,7 +62,7 @@ class _Candidate:
 
 
 def find_renames(
-    plan: Plan,
+    plan: StackPlan,
     specs: Mapping[str, Row],
     orphans: Collection[str],
     leaving: Collection[str],
@@ -93,7 +93,7 @@ def find_renames(
 
 
 def _can_be_rename(
-    plan: Plan, new: Row, old: Row, files: Sequence[str], *, is_leaving: bool
+    plan: StackPlan, new: Row, old: Row, files: Sequence[str], *, is_leaving: bool
 ) -> bool:
     """Return whether a new service has enough in common with an old one to take its place."""
     snapshot = plan.snapshot
@@ -106,7 +106,7 @@ def _can_be_rename(
     return has_its_image_and_data and _must_replace(plan, new, old, files)
 
 
-def _must_replace(plan: Plan, new: Row, old: Row, files: Sequence[str]) -> bool:
+def _must_replace(plan: StackPlan, new: Row, old: Row, files: Sequence[str]) -> bool:
     """Return whether a new service replaces one that the user has not asked to remove.
 
     A web server and its worker often share an image and a volume, so these prove nothing.
@@ -127,7 +127,7 @@ def _must_replace(plan: Plan, new: Row, old: Row, files: Sequence[str]) -> bool:
     return bool(writers.open_files(plan, old, common_data))
 
 
-def _is_only_renamed(snapshot: Snapshot, new: Row, old: Row) -> bool:
+def _is_only_renamed(snapshot: StackSnapshot, new: Row, old: Row) -> bool:
     """Return whether a new service would do just what a single running one does, in any file.
 
     Two services that are meant to run side by side, such as blue and green, differ in something.
@@ -142,14 +142,14 @@ def _is_only_renamed(snapshot: Snapshot, new: Row, old: Row) -> bool:
     return not any(path.startswith(_PURPOSE) for path in paths)
 
 
-def _has_left_its_files(plan: Plan, old: Row, files: Sequence[str]) -> bool:
+def _has_left_its_files(plan: StackPlan, old: Row, files: Sequence[str]) -> bool:
     """Return whether each file that deployed a service is gone, or is one of these and lacks it."""
     other_files = [file for file in _earlier_files(plan.snapshot, old, files) if file not in files]
     answers = [plan.ask(AskIsGone(file)) for file in other_files]
     return all(answers)
 
 
-def _has_lock_file(plan: Plan, old: Row, data: Sequence[str]) -> bool:
+def _has_lock_file(plan: StackPlan, old: Row, data: Sequence[str]) -> bool:
     """Return whether a lock file or a PID file claims some data where a service runs."""
     nodes = {task.node for task in plan.snapshot.containers_of(old["Name"]) if task.is_running}
     answers = [plan.ask(AskLockFiles(node, tuple(data))) for node in nodes]
@@ -160,13 +160,13 @@ def _tag(spec: Row) -> str:
     return split_name(full_name(written_name(spec)))[1]
 
 
-def _is_edited_name(snapshot: Snapshot, new: Row, old: Row, files: Sequence[str]) -> bool:
+def _is_edited_name(snapshot: StackSnapshot, new: Row, old: Row, files: Sequence[str]) -> bool:
     """Return whether the files that deployed a service now have it under another name."""
     has_same_files = list(_earlier_files(snapshot, old, files)) == list(files)
     return has_same_files and _environment(new) == _environment(old)
 
 
-def _earlier_files(snapshot: Snapshot, old: Row, files: Sequence[str]) -> Sequence[str]:
+def _earlier_files(snapshot: StackSnapshot, old: Row, files: Sequence[str]) -> Sequence[str]:
     """Return the files that deployed a service. Without a record, these are the present ones."""
     usage = snapshot.usage.get(snapshot.stack)
     return usage.files.get(old["Name"], files) if usage else files
@@ -176,7 +176,7 @@ def _environment(spec: Row) -> list[str]:
     return sorted(container(spec).get("Env") or ())
 
 
-def _similarity(snapshot: Snapshot, new: Row, old: Row) -> _Similarity:
+def _similarity(snapshot: StackSnapshot, new: Row, old: Row) -> _Similarity:
     common_targets = writers.common_targets(snapshot, new, old)
     named_targets = [target for target, source in common_targets.items() if source]
     return _Similarity(
@@ -187,7 +187,7 @@ def _similarity(snapshot: Snapshot, new: Row, old: Row) -> _Similarity:
     )
 
 
-def _pick_most_similar(snapshot: Snapshot, candidates: list[_Candidate]) -> dict[str, str]:
+def _pick_most_similar(snapshot: StackSnapshot, candidates: list[_Candidate]) -> dict[str, str]:
     """Return former names by new name, each service in at most one pair. Raises UsageError."""
     former_names = {}
     while candidates:
@@ -199,7 +199,7 @@ def _pick_most_similar(snapshot: Snapshot, candidates: list[_Candidate]) -> dict
     return former_names
 
 
-def _refuse_risky_tie(snapshot: Snapshot, best: _Candidate, rivals: list[_Candidate]) -> None:
+def _refuse_risky_tie(snapshot: StackSnapshot, best: _Candidate, rivals: list[_Candidate]) -> None:
     """Raise UsageError if a wrong guess could give a service another one's anonymous volume.
 
     Parameters:
@@ -216,7 +216,7 @@ def _refuse_risky_tie(snapshot: Snapshot, best: _Candidate, rivals: list[_Candid
         )
 
 
-def _may_have_anonymous_files(snapshot: Snapshot, service: str) -> bool:
+def _may_have_anonymous_files(snapshot: StackSnapshot, service: str) -> bool:
     """Return whether a service has an anonymous volume that is not known to be empty."""
     spec = snapshot.live[service]
     targets = [target for target, source in writers.data_targets(spec).items() if not source]

@@ -14,18 +14,18 @@ from provision.errors import TaskFailed, UsageError
 from provision.notices import Notice
 from provision.stacks.planning import objects, writers
 from provision.stacks.planning.images import Images, written_name
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.rollout import Rollout
 from provision.stacks.planning.volumes import inherit
 from provision.stacks.releases import Release
-from provision.stacks.request import Request
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.request import StackRequest
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, add_started_beside, image_of, references
 from provision.stacks.steps.history import Select
 from provision.stacks.steps.images import NameImage
 
 
-def choose(snapshot: Snapshot, number: int | None) -> Release:
+def choose(snapshot: StackSnapshot, number: int | None) -> Release:
     """Return the release to which a rollback goes. Raises UsageError without one.
 
     Without a number, that is the last release that worked, or the one before if that still runs.
@@ -53,7 +53,7 @@ def choose(snapshot: Snapshot, number: int | None) -> Release:
     return release
 
 
-def _still_runs(snapshot: Snapshot, release: Release) -> bool:
+def _still_runs(snapshot: StackSnapshot, release: Release) -> bool:
     """Return whether the last command succeeded, and only jobs differ from a release."""
     if not snapshot.releases.is_settled:
         return False
@@ -81,9 +81,9 @@ def stack_of(name: str, release: Release, *, runs_jobs: bool) -> Stack:
     )
 
 
-def plan_rollback(snapshot: Snapshot, request: Request, number: int | None) -> Plan:
+def plan_rollback(snapshot: StackSnapshot, request: StackRequest, number: int | None) -> StackPlan:
     """Return the plan for the result of ``stack_of``. Raises TaskFailed if a build is lost."""
-    plan = Plan(snapshot)
+    plan = StackPlan(snapshot)
     release = choose(snapshot, number)
     stack = replace(request.stack, services=copy.deepcopy(request.stack.services))
     plan.say(f"returning to release {release.number} of {release.time}")
@@ -120,7 +120,7 @@ def _builds_of(release: Release) -> dict[str, str]:
     return builds
 
 
-def _check_images(plan: Plan, stack: Stack, builds: Mapping[str, str]) -> None:
+def _check_images(plan: StackPlan, stack: Stack, builds: Mapping[str, str]) -> None:
     """Raise TaskFailed for a build that no node has, and warn of images without a digest."""
     for spec in stack.services:
         image = image_of(spec)
@@ -134,7 +134,7 @@ def _check_images(plan: Plan, stack: Stack, builds: Mapping[str, str]) -> None:
             plan.warn(f"the release did not pin {image}, which may now name another version")
 
 
-def _warn_of_moved_names(plan: Plan, builds: Mapping[str, str]) -> None:
+def _warn_of_moved_names(plan: StackPlan, builds: Mapping[str, str]) -> None:
     """Warn of other stacks' services with a plain name that goes back to an earlier build."""
     snapshot = plan.snapshot
     for service, spec in snapshot.layout.specs.items():
@@ -149,7 +149,7 @@ def _warn_of_moved_names(plan: Plan, builds: Mapping[str, str]) -> None:
             )
 
 
-def _warn_of_unfinished_renames(plan: Plan, stack: Stack) -> None:
+def _warn_of_unfinished_renames(plan: StackPlan, stack: Stack) -> None:
     """Warn if a release brings back a service beside one that has since taken its place."""
     snapshot = plan.snapshot
     current = snapshot.releases.current
@@ -166,7 +166,7 @@ def _warn_of_unfinished_renames(plan: Plan, stack: Stack) -> None:
             )
 
 
-def _reopen_renames(plan: Plan, stack: Stack, release: Release) -> None:
+def _reopen_renames(plan: StackPlan, stack: Stack, release: Release) -> None:
     """Warn if a service comes back beside what may be its former self, and label it again.
 
     With that label, a later --prune stops both in the order that keeps the old one's data.
@@ -190,7 +190,7 @@ def _reopen_renames(plan: Plan, stack: Stack, release: Release) -> None:
             )
 
 
-def _command_to_separate(snapshot: Snapshot, new_name: str, old_name: str) -> str:
+def _command_to_separate(snapshot: StackSnapshot, new_name: str, old_name: str) -> str:
     """Return the command that ends two services' time side by side, if possible as a rollback."""
     for release in reversed(snapshot.releases.by_id.values()):
         has_both = {new_name, old_name} <= {*release.services, *release.others}
@@ -199,7 +199,7 @@ def _command_to_separate(snapshot: Snapshot, new_name: str, old_name: str) -> st
     return f"docker service rm {new_name}"
 
 
-def _looks_like_rename(snapshot: Snapshot, new: Row, old: Row) -> bool:
+def _looks_like_rename(snapshot: StackSnapshot, new: Row, old: Row) -> bool:
     """Return whether a removed service has once run without another one that has its image."""
     if writers.is_shared(new) or not writers.has_same_image(new, old):
         return False

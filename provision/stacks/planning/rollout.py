@@ -21,11 +21,11 @@ from provision.stacks.planning.images import Images, written_name
 from provision.stacks.planning.late_renames import LateRename, find_late_renames
 from provision.stacks.planning.memory_volumes import MemoryVolumes
 from provision.stacks.planning.placement import Placement
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.programs import renewed_targets
 from provision.stacks.planning.renames import find_renames
 from provision.stacks.planning.service_changes import ServiceChanges, may_end_tasks
-from provision.stacks.request import Request
+from provision.stacks.request import StackRequest
 from provision.stacks.specs import (
     Row,
     Spec,
@@ -110,8 +110,8 @@ class Rollout:
 
     def __init__(
         self,
-        plan: Plan,
-        request: Request,
+        plan: StackPlan,
+        request: StackRequest,
         images: Images,
         leaving: Collection[str],
         named: Collection[str],

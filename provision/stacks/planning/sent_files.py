@@ -16,7 +16,7 @@ from pathlib import PurePosixPath
 from provision.agent.docker.stack_parts import VERSION_LABEL
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.stack import Stack
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.request import ProjectFile, ProjectPath
 from provision.stacks.specs import Row, Spec, container, file_targets, is_within, mounts
 
@@ -28,7 +28,7 @@ _MAX_PREFIX = 53
 class SentFiles:
     """The files that one plan sends along. It changes the stack that it gets."""
 
-    def __init__(self, plan: Plan, stack: Stack) -> None:
+    def __init__(self, plan: StackPlan, stack: Stack) -> None:
         self._plan = plan
         self._stack = stack
         self._private_targets: set[PurePosixPath] = set()

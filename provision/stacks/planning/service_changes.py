@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 from provision.access.homes import constraints, replicas
 from provision.agent.docker.service_state import is_job, needed_retry
-from provision.stacks.planning.plan import Plan
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.planning.plan import StackPlan
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import STOPPED, Row, Spec, changes, replaces_tasks
 from provision.stacks.steps import Step
 from provision.stacks.steps.objects import PutService, Remove
@@ -28,7 +28,7 @@ class _Retry:
     replaces_tasks: bool
 
 
-def _retry(snapshot: Snapshot, name: str) -> _Retry:
+def _retry(snapshot: StackSnapshot, name: str) -> _Retry:
     if name in snapshot.stopped:
         return _Retry("stopped", replaces_tasks=True)
     return _Retry(*needed_retry(snapshot.services[name], snapshot.tasks_of(name)))
@@ -39,7 +39,7 @@ def _affects_scheduling(changed_paths: Iterable[str]) -> bool:
     return any(path.startswith(("Mode.", "TaskTemplate.")) for path in changed_paths)
 
 
-def may_end_tasks(snapshot: Snapshot, spec: Row) -> bool:
+def may_end_tasks(snapshot: StackSnapshot, spec: Row) -> bool:
     """Return whether the deployment of a running service can end any of its tasks."""
     name = spec["Name"]
     changed_paths = changes(snapshot.live[name], spec)
@@ -57,7 +57,7 @@ class ServiceChanges:
         disturbed: those, and the other services that lose tasks or get new ones.
     """
 
-    def __init__(self, plan: Plan) -> None:
+    def __init__(self, plan: StackPlan) -> None:
         self._plan = plan
         self._snapshot = plan.snapshot
         self.current = dict(plan.snapshot.running)

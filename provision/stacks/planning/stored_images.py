@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from provision.cluster.images.availability import Fault, Resolved
 from provision.cluster.placement.rules import allowed
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import AskRegistry, Image
 from provision.stacks.specs import Row, repository
 
@@ -18,7 +18,7 @@ from provision.stacks.specs import Row, repository
 class StoredImages:
     """The images on the nodes, and what their registries say about them."""
 
-    def __init__(self, plan: Plan) -> None:
+    def __init__(self, plan: StackPlan) -> None:
         self._plan = plan
         self._snapshot = plan.snapshot
 

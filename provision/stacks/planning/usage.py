@@ -8,12 +8,14 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from provision.access.homes import data_of, has_home, volume_source
 from provision.access.usage import Usage
 from provision.stacks.planning.left_behind import Outcome
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, mounts, volume_sources
 from provision.stacks.steps.looking import RecordUsage
 
 
-def record(snapshot: Snapshot, outcome: Outcome, files: Sequence[str]) -> Iterator[RecordUsage]:
+def record(
+    snapshot: StackSnapshot, outcome: Outcome, files: Sequence[str]
+) -> Iterator[RecordUsage]:
     """Yield the step that updates the record, if that is needed.
 
     Parameters:
@@ -35,7 +37,7 @@ def record(snapshot: Snapshot, outcome: Outcome, files: Sequence[str]) -> Iterat
 
 
 def _folders_by_volume(
-    snapshot: Snapshot, recorded: Usage, outcome: Outcome
+    snapshot: StackSnapshot, recorded: Usage, outcome: Outcome
 ) -> dict[str, list[str]]:
     """Return the folders that the stack's volumes bind, for as long as those volumes may exist."""
     earlier = _bound_folders(snapshot.running.values())
@@ -59,7 +61,7 @@ def _bound_folders(specs: Iterable[Row]) -> defaultdict[str, set[str]]:
     return folders
 
 
-def _may_bind(snapshot: Snapshot, volume: str, folder: str) -> bool:
+def _may_bind(snapshot: StackSnapshot, volume: str, folder: str) -> bool:
     """Return whether a node has a volume that binds a folder, or a node cannot tell."""
     if snapshot.silent:
         return True
@@ -67,7 +69,9 @@ def _may_bind(snapshot: Snapshot, volume: str, folder: str) -> bool:
     return any(volume_source(volume, row["Driver"], row.get("Options")) == folder for row in rows)
 
 
-def _nodes_by_source(snapshot: Snapshot, recorded: Usage, outcome: Outcome) -> dict[str, list[str]]:
+def _nodes_by_source(
+    snapshot: StackSnapshot, recorded: Usage, outcome: Outcome
+) -> dict[str, list[str]]:
     """Return the nodes that may have files in each source without a home, or can soon get some."""
     nodes: defaultdict[str, set[str]] = defaultdict(set)
     for source, past_nodes in _past_nodes(snapshot, recorded).items():
@@ -78,7 +82,7 @@ def _nodes_by_source(snapshot: Snapshot, recorded: Usage, outcome: Outcome) -> d
     return {source: sorted(nodes[source]) for source in nodes if nodes[source]}
 
 
-def _past_nodes(snapshot: Snapshot, recorded: Usage) -> dict[str, set[str]]:
+def _past_nodes(snapshot: StackSnapshot, recorded: Usage) -> dict[str, set[str]]:
     """Return where each source was used, according to the record and to Swarm's list of tasks."""
     nodes = {source: set(recorded_nodes) for source, recorded_nodes in recorded.nodes.items()}
     for name, spec in snapshot.running.items():
@@ -91,7 +95,7 @@ def _data_without_home(spec: Row) -> Collection[str]:
     return () if has_home(spec) else data_of(spec)
 
 
-def _may_have_files(snapshot: Snapshot, node: str, source: str) -> bool:
+def _may_have_files(snapshot: StackSnapshot, node: str, source: str) -> bool:
     """Return whether a node has files in a source, or is still in the cluster and cannot tell."""
     if node in snapshot.copies:
         return snapshot.has_files(node, source)

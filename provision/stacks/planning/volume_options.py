@@ -11,12 +11,12 @@ from provision.access import homes
 from provision.agent.cluster.sources import MEMORY, kind_of_volume
 from provision.cluster.placement.rules import allowed
 from provision.errors import did_you_mean
-from provision.stacks.planning.plan import Plan
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.planning.plan import StackPlan
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, Spec, is_external, named_volumes
 
 
-def keep_options(plan: Plan, spec: Spec, former: str, replaced: Collection[str] = ()) -> None:
+def keep_options(plan: StackPlan, spec: Spec, former: str, replaced: Collection[str] = ()) -> None:
     """Label a service with where its volumes really are, and warn if the files say otherwise.
 
     Its mounts stay as they are written, so their options apply once a volume has been removed.
@@ -82,7 +82,7 @@ def _has_options(volume: Row, mount: Row) -> bool:
     return volume["Driver"] == wanted_driver and present_options == wanted_options
 
 
-def _existing_volumes(snapshot: Snapshot, spec: Row, former: str, name: str) -> dict[str, Row]:
+def _existing_volumes(snapshot: StackSnapshot, spec: Row, former: str, name: str) -> dict[str, Row]:
     """Return the volumes of one name that a service's next tasks are likely to get, by node.
 
     That is the one at its home. Without a home, those with files count, or else all it can reach.
@@ -105,7 +105,7 @@ def _existing_volumes(snapshot: Snapshot, spec: Row, former: str, name: str) -> 
     return with_files or reachable
 
 
-def _is_at_home(snapshot: Snapshot, node: str, volume: Row) -> bool:
+def _is_at_home(snapshot: StackSnapshot, node: str, volume: Row) -> bool:
     """Return whether a node's volume is the data of a home, also of a removed service."""
     records = snapshot.layout.records.values()
     return any(home.node == node and _source(volume) in home.data for home in records)
@@ -129,7 +129,7 @@ def _kept_options_warning(name: str, volumes: dict[str, Row]) -> str:
     )
 
 
-def missing_externals(snapshot: Snapshot, spec: Row) -> list[str]:
+def missing_externals(snapshot: StackSnapshot, spec: Row) -> list[str]:
     """Return a service's external volumes that no node that answers has."""
     if not snapshot.volumes:  # No node has listed its volumes, so none is known to be missing.
         return []
@@ -138,7 +138,7 @@ def missing_externals(snapshot: Snapshot, spec: Row) -> list[str]:
     return [name for name in externals if name not in existing]
 
 
-def warn_of_missing_externals(plan: Plan, spec: Row) -> None:
+def warn_of_missing_externals(plan: StackPlan, spec: Row) -> None:
     """Name the external volumes that Swarm creates empty, where `docker compose` would refuse."""
     snapshot = plan.snapshot
     if snapshot.last_node(spec["Name"]) in snapshot.silent:  # They are probably on that node.
@@ -152,7 +152,7 @@ def warn_of_missing_externals(plan: Plan, spec: Row) -> None:
         )
 
 
-def _volume_names(snapshot: Snapshot) -> set[str]:
+def _volume_names(snapshot: StackSnapshot) -> set[str]:
     """Return the names of the volumes on all nodes that answer."""
     names: set[str] = set()
     for volumes in snapshot.volumes.values():

@@ -16,7 +16,7 @@ from provision.errors import UsageError
 from provision.notices import Notice
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.images import Images
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.programs import RENEW, KeptVolume, needs_new_volume, renewed_targets
 from provision.stacks.snapshot import AskFiles, Container, Image
 from provision.stacks.specs import SCRATCH, Row, Spec, is_disposable, is_within, mounts, put_mount
@@ -152,7 +152,7 @@ class Volumes:
     """
 
     def __init__(
-        self, plan: Plan, images: Images, specs: Iterable[Row], *, renews: bool = True
+        self, plan: StackPlan, images: Images, specs: Iterable[Row], *, renews: bool = True
     ) -> None:
         self._renews = renews
         self._renewed: set[str] = set()

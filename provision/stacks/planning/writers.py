@@ -13,9 +13,9 @@ from provision.agent.cluster.survey.stored import ANONYMOUS, may_hold_data
 from provision.agent.docker.service_state import is_job
 from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.volumes import holds_data, is_above_data, is_anonymous, kept_volumes
-from provision.stacks.snapshot import AskOpenFiles, Container, Snapshot
+from provision.stacks.snapshot import AskOpenFiles, Container, StackSnapshot
 from provision.stacks.specs import (
     Row,
     add_started_beside,
@@ -56,7 +56,7 @@ def data_targets(spec: Row) -> dict[str, str]:
     return targets
 
 
-def common_targets(snapshot: Snapshot, new: Row, old: Row) -> dict[str, str]:
+def common_targets(snapshot: StackSnapshot, new: Row, old: Row) -> dict[str, str]:
     """Return those of ``data_targets`` at which both have the same data, or anonymous volumes."""
     old_targets = data_targets(old)
     common = {}
@@ -69,7 +69,7 @@ def common_targets(snapshot: Snapshot, new: Row, old: Row) -> dict[str, str]:
     return common
 
 
-def common_data(snapshot: Snapshot, new: Row, old: Row) -> list[str]:
+def common_data(snapshot: StackSnapshot, new: Row, old: Row) -> list[str]:
     """Return the sources of a new service that an old one writes to as well, at any target."""
     return snapshot.overlapping(written(new), written(old))
 
@@ -103,14 +103,14 @@ def is_shared(spec: Row) -> bool:
     return homes.setting(spec, homes.SETTING) == homes.SHARED
 
 
-def possible_nodes(snapshot: Snapshot, spec: Row) -> set[str]:
+def possible_nodes(snapshot: StackSnapshot, spec: Row) -> set[str]:
     """Return the nodes on which a running service can have tasks."""
     if homes.has_home(spec):
         return {snapshot.layout.records[spec["Name"]].node}
     return set(allowed(snapshot.layout, spec))
 
 
-def open_files(plan: Plan, old: Row, data: Collection[str]) -> list[str] | None:
+def open_files(plan: StackPlan, old: Row, data: Collection[str]) -> list[str] | None:
     """Return the files that a service holds open in some data, or None if that is unknown."""
     snapshot = plan.snapshot
     name = old["Name"]
@@ -134,7 +134,7 @@ def open_files(plan: Plan, old: Row, data: Collection[str]) -> list[str] | None:
 
 
 def in_the_way(
-    plan: Plan,
+    plan: StackPlan,
     spec: Row,
     specs: Mapping[str, Row],
     leaving: Collection[str],
@@ -179,7 +179,7 @@ def in_the_way(
     return must_stop
 
 
-def _newly_written(snapshot: Snapshot, spec: Row) -> set[str]:
+def _newly_written(snapshot: StackSnapshot, spec: Row) -> set[str]:
     """Return the sources to which a service's next tasks write, and its present ones do not."""
     if homes.replicas(spec) == 0:
         return set()
@@ -189,7 +189,7 @@ def _newly_written(snapshot: Snapshot, spec: Row) -> set[str]:
     return written(spec) - written(old)
 
 
-def _stops_writing(snapshot: Snapshot, wanted: Row, data: list[str]) -> bool:
+def _stops_writing(snapshot: StackSnapshot, wanted: Row, data: list[str]) -> bool:
     """Return whether the wanted version of a service no longer writes to all of some data."""
     if homes.replicas(wanted) == 0:
         return True
@@ -198,7 +198,7 @@ def _stops_writing(snapshot: Snapshot, wanted: Row, data: list[str]) -> bool:
 
 
 def _can_reach_same_files(
-    snapshot: Snapshot, spec: Row, old: Row, common: list[str], nodes: Collection[str] | None
+    snapshot: StackSnapshot, spec: Row, old: Row, common: list[str], nodes: Collection[str] | None
 ) -> bool:
     """Return whether some common data is on a network, or both services can run on one node."""
     local_data = homes.data_of(spec, disposable=True)
@@ -209,7 +209,7 @@ def _can_reach_same_files(
     return not possible_nodes(snapshot, old).isdisjoint(nodes)
 
 
-def _warn_of_plain_containers(plan: Plan, data: set[str]) -> None:
+def _warn_of_plain_containers(plan: StackPlan, data: set[str]) -> None:
     """Warn of the running containers that belong to no service, and write to some data."""
     for writer in plan.snapshot.containers:
         if writer.service or not writer.is_running:
@@ -221,7 +221,7 @@ def _warn_of_plain_containers(plan: Plan, data: set[str]) -> None:
             )
 
 
-def require_answer(snapshot: Snapshot, service: str, data: list[str]) -> None:
+def require_answer(snapshot: StackSnapshot, service: str, data: list[str]) -> None:
     """Raise UsageError if a service last ran on a node that cannot confirm that it has stopped."""
     node = snapshot.last_node(service)
     if node in snapshot.silent:
@@ -232,7 +232,7 @@ def require_answer(snapshot: Snapshot, service: str, data: list[str]) -> None:
         )
 
 
-def _check_second_writer(plan: Plan, spec: Row, old: Row, common: list[str]) -> None:
+def _check_second_writer(plan: StackPlan, spec: Row, old: Row, common: list[str]) -> None:
     """Refuse a service beside a database that the files do not name, or else warn.
 
     A tool with its own image and target, such as a backup, belongs beside a database. So only a
@@ -273,7 +273,7 @@ def _check_second_writer(plan: Plan, spec: Row, old: Row, common: list[str]) -> 
         add_started_beside(spec, [snapshot.services[other]["ID"]])
 
 
-def _how_to_finish_rename(snapshot: Snapshot, new: Row, old: Row) -> str:
+def _how_to_finish_rename(snapshot: StackSnapshot, new: Row, old: Row) -> str:
     """Return how a service that runs beside its former self gets all of that one's data."""
     remove_new = f"run `provision docker service rm {new['Name']}`, wait until it has stopped"
     if old["Name"] not in snapshot.running:
@@ -284,7 +284,7 @@ def _how_to_finish_rename(snapshot: Snapshot, new: Row, old: Row) -> str:
     return "deploy again with --prune"
 
 
-def _has_anonymous_data(snapshot: Snapshot, spec: Row) -> bool:
+def _has_anonymous_data(snapshot: StackSnapshot, spec: Row) -> bool:
     """Return whether a service has an anonymous volume that is kept, or that its update keeps."""
     if kept_volumes(spec):
         return True
@@ -296,7 +296,7 @@ def _has_anonymous_data(snapshot: Snapshot, spec: Row) -> bool:
     return False
 
 
-def _why_both_cannot_write(plan: Plan, spec: Row, old: Row, common: list[str]) -> str:
+def _why_both_cannot_write(plan: StackPlan, spec: Row, old: Row, common: list[str]) -> str:
     """Return why an old service counts as having files open in the common data, or ""."""
     snapshot = plan.snapshot
     paths = open_files(plan, old, common)
@@ -314,7 +314,7 @@ def _why_both_cannot_write(plan: Plan, spec: Row, old: Row, common: list[str]) -
 
 
 def handover(
-    snapshot: Snapshot,
+    snapshot: StackSnapshot,
     spec: Row,
     stopped: Collection[str],
     updated: Collection[str],
@@ -344,7 +344,7 @@ def handover(
     return [AwaitStop(stopped, stopping, snapshot.engines, timeout)]
 
 
-def _is_being_stopped(snapshot: Snapshot, writer: Container) -> bool:
+def _is_being_stopped(snapshot: StackSnapshot, writer: Container) -> bool:
     """Return whether Swarm already wants a service's container to end."""
     tasks = snapshot.tasks_of(writer.service)
     if not tasks:  # The service is removed.

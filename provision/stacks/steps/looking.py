@@ -16,7 +16,7 @@ from provision.stacks import final_look
 from provision.stacks.final_look import Sight
 from provision.stacks.nodes import Nodes
 from provision.stacks.observe import read_container
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, stack_of
 from provision.stacks.steps import Step
 
@@ -52,7 +52,7 @@ class LookAgain(Step):
         named: the nodes and sources that the plan has named.
     """
 
-    before: Snapshot = field(repr=False)
+    before: StackSnapshot = field(repr=False)
     named: Collection[tuple[str, str]]
     reports_itself = True
 

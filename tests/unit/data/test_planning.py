@@ -11,7 +11,7 @@ from provision.cluster.placement.rules import PIN
 from provision.data.contents import Backup, Entry, Item, Part, Result
 from provision.data.planning.move import plan_evacuation, plan_home, similar_name
 from provision.data.planning.placement import Group
-from provision.data.planning.restore import Request, gaps, plan_restore, select
+from provision.data.planning.restore import RestoreRequest, gaps, plan_restore, select
 from provision.data.snapshot import Image
 from provision.data.steps.looking import LookAgain
 from provision.data.steps.placing import (
@@ -375,7 +375,7 @@ def part(node, service, *sources, is_home=True, read_only=()):
 
 def restore(swarm, *parts, **request):
     """Return the origin, node and sources of each archive that a restore unpacks."""
-    steps = plan_restore(swarm.for_data(), backup_of(*parts), Request(**request)).steps
+    steps = plan_restore(swarm.for_data(), backup_of(*parts), RestoreRequest(**request)).steps
     return [(step.part.node, step.node, *step.sources) for step in only(steps, Unpack)]
 
 
@@ -399,7 +399,7 @@ def test_a_restore_selects_only_what_was_asked_for(swarm, request_fields, select
         part("c", "st_web", read_only=["site", "v"], is_home=False),
         part("c", "st_former", "old", f"{FOLDERS}/st/d"),
     )
-    assert select(swarm.for_data(), backup, Request(**request_fields)) == selected
+    assert select(swarm.for_data(), backup, RestoreRequest(**request_fields)) == selected
 
 
 @pytest.mark.parametrize(
@@ -423,7 +423,9 @@ def test_a_restore_names_the_requested_data_that_its_backup_has_missed(
         Item("folder", "/label", "", {"st_db": True}, Result.MISSING),
         Item("dump", "v", "a", {}, Result.MISSING),
     ]
-    assert gaps(swarm.for_data(), backup_of(items=items), Request(**request_fields)) == missing
+    assert (
+        gaps(swarm.for_data(), backup_of(items=items), RestoreRequest(**request_fields)) == missing
+    )
 
 
 def test_a_restore_takes_the_copy_that_was_the_home_or_else_that_of_the_present_one(swarm):
@@ -449,7 +451,9 @@ def test_a_volume_that_several_homes_or_stacks_have_needs_a_closer_name(swarm):
 
 def test_a_volume_is_restored_for_the_service_that_exists_before_a_removed_one(swarm):
     swarm.record("st_a-removed", "a", "v")
-    plan = plan_restore(swarm.for_data(), backup_of(part("a", "st_db", "v")), Request(volume="v"))
+    plan = plan_restore(
+        swarm.for_data(), backup_of(part("a", "st_db", "v")), RestoreRequest(volume="v")
+    )
     assert only(plan.steps, Stop)[0].homes == ["st_db", "st_a-removed"]
     assert plan.question == "Return v to the state of today?"
 
@@ -471,7 +475,7 @@ def test_a_service_never_silently_starts_without_a_part_of_its_data():
     with pytest.raises(UsageError, match="needs v, w on a"):
         restore(swarm, part("a", "st_db", "other"), service="st_db")
     for node, switches in {"a": [["v"]], "b": [["w"], ["v"]]}.items():
-        plan = plan_restore(swarm.for_data(), backup_of(one), Request("st_db", node=node))
+        plan = plan_restore(swarm.for_data(), backup_of(one), RestoreRequest("st_db", node=node))
         assert [step.sources for step in only(plan.steps, Switch)] == switches
         assert ("starts without w" in plan.notes[-1]) == (node == "b")
     with pytest.raises(UsageError, match="needs w on a"):
@@ -482,7 +486,7 @@ def test_a_folder_is_not_emptied_around_or_inside_restored_files():
     swarm = PlainSwarm().house(spec("st_db", "/srv/d:/d", "/srv/d/wal:/w"), "a")
     for source in ("/srv/d", "/srv/d/wal"):
         backup = backup_of(part("a", "st_db", source))
-        plan = plan_restore(swarm.for_data(), backup, Request("st_db", node="b"))
+        plan = plan_restore(swarm.for_data(), backup, RestoreRequest("st_db", node="b"))
         assert [step.sources for step in only(plan.steps, Switch)] == [[source]]
 
 
@@ -503,8 +507,8 @@ def test_each_node_gets_its_own_files_back_unless_one_is_named():
     assert restore(swarm, *parts, service="st_log", node="b") == [("b", "b", "v")]
     assert restore(swarm, *parts, volume="v", origin="a", node="c") == [("a", "c", "v")]
     for request, notes in [
-        (Request("st_log"), ["note: no task of st_log uses v on b now"]),
-        (Request(volume="v"), []),
+        (RestoreRequest("st_log"), ["note: no task of st_log uses v on b now"]),
+        (RestoreRequest(volume="v"), []),
     ]:
         plan = plan_restore(swarm.for_data(), backup_of(*parts), request)
         assert plan.notes[1:] == notes and not only(plan.steps, SetHomes)
@@ -519,10 +523,10 @@ def test_a_home_whose_files_another_service_restores_is_marked_again():
     swarm.house(spec("st_db", "v:/v", "w:/w"), "a").house(spec("st_apart", "x:/d"), "a")
     swarm.house(spec("st_far", "v:/v"), "b")
     backup = backup_of(part("a", "st_log", "v", is_home=False))
-    (step,) = only(plan_restore(swarm.for_data(), backup, Request("st_log")).steps, SetHomes)
+    (step,) = only(plan_restore(swarm.for_data(), backup, RestoreRequest("st_log")).steps, SetHomes)
     assert [home.service for home in step.homes] == ["st_db"]
     with pytest.raises(UsageError, match="st_db shares this data, and lacks other data"):
-        plan_restore(swarm.put("a", "w").for_data(), backup, Request("st_log"))
+        plan_restore(swarm.put("a", "w").for_data(), backup, RestoreRequest("st_log"))
 
 
 def test_a_restore_needs_the_data_from_one_origin_and_names_only_files_that_it_renames():

@@ -6,7 +6,7 @@ import pytest
 
 from provision.access.homes import Copy
 from provision.stacks.planning.placement import Placement
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from tests.simulator.lab import DB
 from tests.unit.plain_swarm import FOLDERS, PlainSwarm, spec
 from tests.unit.safeguards.test_missing_disks import ON_DISK, mount, unmount
@@ -236,6 +236,6 @@ def test_no_folder_is_created_in_place_of_a_disk_that_is_not_mounted():
     swarm = PlainSwarm()
     snapshot = swarm.for_stack(paths={"a": set(), "b": set()})
     copies = {"a": {folder: Copy(missing_disk="/srv")}, "b": {}}
-    placement = Placement(Plan(snapshot), copies, {})
+    placement = Placement(StackPlan(snapshot), copies, {})
     specs = placement.place({"st_log": spec("st_log", f"{folder}:/d", replicas="Global")})
     assert [step.node for step in placement.folders(specs, {})] == ["b"]

@@ -121,7 +121,7 @@ def test_it_follows_a_volume_on_a_device_by_its_name(lab, disable):
     top = {"volumes": {"data": {"name": "data", "driver_opts": options}, "other": {}}}
     lab.deploy(top=top, db=DB | on(1))
     lab.deploy(top=top, db=DB | on(1) | EDITED)
-    disable("stacks.planning.plan.Plan.leave")
+    disable("stacks.planning.plan.StackPlan.leave")
     line = lab.compose(top=top, db=DB | on(1) | {"volumes": ["other:/data"]})
     require_noticed(lab, line, "data on lab-node-1")
 

@@ -2,7 +2,7 @@
 
 from provision.access.homes import Layout
 from provision.compose.conflicts import SwarmObjects
-from provision.stacks.snapshot import Snapshot
+from provision.stacks.snapshot import StackSnapshot
 
 READY = {"Spec": {"Availability": "active"}, "Status": {"State": "ready"}}
 
@@ -12,4 +12,6 @@ def snapshot(*specs, nodes=("n1",), tasks=(), configs=(), **facts):
     services = [{"ID": spec["Name"], "Spec": spec} for spec in specs]
     entries = [(n, {"ID": n, "Description": {"Hostname": n}, **READY}) for n in nodes]
     layout = Layout({}, {spec["Name"]: spec for spec in specs}, entries)
-    return Snapshot("st", SwarmObjects(services, [], [], configs), tasks, layout, nodes, **facts)
+    return StackSnapshot(
+        "st", SwarmObjects(services, [], [], configs), tasks, layout, nodes, **facts
+    )

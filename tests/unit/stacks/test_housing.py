@@ -21,7 +21,7 @@ from provision.stacks.planning.carry_over import LABEL, READING
 from provision.stacks.planning.home_rules import needs_home
 from provision.stacks.planning.node_choice import choose
 from provision.stacks.planning.placement import Placement
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from tests.unit.compose.support import load
 from tests.unit.plain_swarm import PlainSwarm, bound, mount, spec
 from tests.unit.stacks.snapshots import snapshot
@@ -89,7 +89,7 @@ def plan():
         copies = {"a": {"st_data": FULL}, "b": {"st_data": copy_on_b} if copy_on_b else {}}
         task = {"ServiceID": old["Name"], "NodeID": "b", "CreatedAt": "", "Spec": {}}
         task |= {"DesiredState": "running", "Status": {"ContainerStatus": {"ContainerID": "1"}}}
-        result = Plan(snapshot(old, nodes=list(copies), tasks=[task], copies=copies))
+        result = StackPlan(snapshot(old, nodes=list(copies), tasks=[task], copies=copies))
         placement = Placement(result, copies, {})
         placed = placement.place({spec["Name"]: spec for spec in specs})
         print(*result.notes)

@@ -8,9 +8,9 @@ import pytest
 from provision.errors import DataError
 from provision.stacks.mounted_files import read_paths
 from provision.stacks.planning.mounts import Mounts
-from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.plan import StackPlan
 from provision.stacks.project import find_files, read_project
-from provision.stacks.request import Request
+from provision.stacks.request import StackRequest
 from tests.unit.stacks.snapshots import snapshot
 
 
@@ -33,8 +33,8 @@ def send(more="", mount=".:/app:ro", *, env_files=(), stored=(), warn=pytest.fai
     write("compose.yaml", f"services:\n  a: {{image: a, volumes: ['{mount}']}}\n{more}")
     stack = read_project("st", find_files("st", (), env_files), {}, print).stack
     rows = [{"Spec": {"Name": config["name"], **config["body"]}} for config in stored]
-    plan = Plan(snapshot(configs=rows, paths={"n1": []}))
-    Mounts(plan, Request(stack, paths=read_paths(stack)), stack).resolve()
+    plan = StackPlan(snapshot(configs=rows, paths={"n1": []}))
+    Mounts(plan, StackRequest(stack, paths=read_paths(stack)), stack).resolve()
     for note in plan.notes:
         warn(note)
     return stack

@@ -7,7 +7,7 @@ import pytest
 from provision.access.usage import Usage
 from provision.errors import DataError
 from provision.stacks.planning.mounts import Mounts
-from provision.stacks.request import DeployOptions, ProjectFile, ProjectPath, Request
+from provision.stacks.request import DeployOptions, ProjectFile, ProjectPath, StackRequest
 from provision.stacks.specs import file_targets, mounts
 from tests.unit.compose.support import load
 from tests.unit.plain_swarm import FOLDERS, PlainSwarm, spec
@@ -37,7 +37,7 @@ class Resolved:
         service = f"{{image: i, volumes: {volumes.split()}, {settings}}}"
         stack, plan = load(f"services: {{db: {service}}}"), swarm.plan()
         by_name = {f"/srv/app/{path.relative}".removesuffix("/."): path for path in paths}
-        resolver = Mounts(plan, Request(stack, DeployOptions(**options), by_name), stack)
+        resolver = Mounts(plan, StackRequest(stack, DeployOptions(**options), by_name), stack)
         resolver.resolve()
         self.sources = {t: m.get("Source", "sent") for t, m in mounts(stack.services[0]).items()}
         self.files = file_targets(stack.services[0])

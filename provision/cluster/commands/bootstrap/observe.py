@@ -11,7 +11,7 @@ from provision.access.swarm import members
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap import obstacles
-from provision.cluster.commands.bootstrap.plan import Snapshot
+from provision.cluster.commands.bootstrap.plan import BootstrapSnapshot
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.declared_view import with_settings
@@ -26,7 +26,7 @@ from provision.verify.checks.formation import is_consul_unformed
 
 def observe(
     operation: Operation, declaration: Declaration, parts: Sequence[str], *, check: bool
-) -> Snapshot:
+) -> BootstrapSnapshot:
     """Read the nodes. This needs no quorum, and lists services only if some would be affected."""
     view, store = operation.view, operation.cluster.store
     # A hung Engine must not delay the repair of Consul.
@@ -60,7 +60,7 @@ def observe(
             cut_off = network_agents.gossip.findings(view)
             restarting += [f.node for f in cut_off if f.repair and (f.is_final or check)]
     affects_services = restarting or draining or forwarding_faults
-    return Snapshot(
+    return BootstrapSnapshot(
         {node.name: state for node, state in states.items()},
         is_new=bool(view.servers) and all(states[n].consul.is_unused for n in view.servers),
         entries=[entry for entry in journal.REPORTED if entry.exists(store)],

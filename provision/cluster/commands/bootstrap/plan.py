@@ -20,7 +20,7 @@ from provision.verify.checks.containers import LostRules
 
 
 @dataclass(frozen=True, slots=True)
-class Snapshot:
+class BootstrapSnapshot:
     """The state of a cluster whose nodes all answer.
 
     Parameters:
@@ -49,7 +49,7 @@ class Snapshot:
 
 
 def plan(
-    snapshot: Snapshot,
+    snapshot: BootstrapSnapshot,
     declaration: Declaration,
     requested: Sequence[str],
     attempt: Attempt,
@@ -77,7 +77,7 @@ def plan(
 
 
 def _form(
-    snapshot: Snapshot,
+    snapshot: BootstrapSnapshot,
     declaration: Declaration,
     parts: Sequence[str],
     attempt: Attempt,
@@ -98,7 +98,7 @@ def _form(
 
 
 def _repair_programs(
-    snapshot: Snapshot, failed: Sequence[str], attempt: Attempt
+    snapshot: BootstrapSnapshot, failed: Sequence[str], attempt: Attempt
 ) -> Iterator[Step[Operation]]:
     if failed:
         broken = [name for name in snapshot.restarting if snapshot.swarm_state(name) == "error"]
@@ -106,7 +106,7 @@ def _repair_programs(
 
 
 def _prepare_nodes(
-    snapshot: Snapshot, parts: Sequence[str], failed: Sequence[str], attempt: Attempt
+    snapshot: BootstrapSnapshot, parts: Sequence[str], failed: Sequence[str], attempt: Attempt
 ) -> Step[Operation]:
     finishes_restarts = "swarm" in failed or snapshot.has_unfinished_restart
     changes_services = "swarm" in parts and (finishes_restarts or bool(snapshot.entries))
@@ -116,7 +116,7 @@ def _prepare_nodes(
 
 
 def _complete_swarm(
-    snapshot: Snapshot, declaration: Declaration, parts: Sequence[str], attempt: Attempt
+    snapshot: BootstrapSnapshot, declaration: Declaration, parts: Sequence[str], attempt: Attempt
 ) -> Iterator[Step[Operation]]:
     """Give the nodes that have joined the swarm their images, their Consul and their services."""
     if "swarm" not in parts:
@@ -132,14 +132,18 @@ def _complete_swarm(
     yield steps.ResumeServices(attempt, expected=of_restart(snapshot.survey, cut_off))
 
 
-def _is_first(snapshot: Snapshot, declaration: Declaration) -> bool:
+def _is_first(snapshot: BootstrapSnapshot, declaration: Declaration) -> bool:
     """Return whether neither Consul nor the swarm has ever been formed."""
     states = [snapshot.swarm_state(manager.name) for manager in declaration.managers]
     return snapshot.is_new and all(state == "inactive" for state in states)
 
 
 def _parts(
-    snapshot: Snapshot, declaration: Declaration, requested: Sequence[str], *, is_first: bool
+    snapshot: BootstrapSnapshot,
+    declaration: Declaration,
+    requested: Sequence[str],
+    *,
+    is_first: bool,
 ) -> list[str]:
     """Return the parts to form. The first bootstrap forms Consul even if it is not requested."""
     # After an interruption, the nodes look like those of a cluster that needs a repair. The journal
@@ -153,7 +157,7 @@ def _parts(
     return parts
 
 
-def _runs_well(snapshot: Snapshot, part: str) -> bool:
+def _runs_well(snapshot: BootstrapSnapshot, part: str) -> bool:
     """Return whether a part's program works on all nodes, or has never been started."""
     states = snapshot.states
     if part == "consul":

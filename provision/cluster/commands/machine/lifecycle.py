@@ -17,7 +17,7 @@ from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.machine_steps import IssueCertificates, RemoveCluster, Start
 from provision.cluster.nodes.observe import contents
 from provision.cluster.nodes.planning import plan_machine_removal, plan_stop
-from provision.cluster.nodes.snapshot import Snapshot
+from provision.cluster.nodes.snapshot import NodesSnapshot
 from provision.cluster.nodes.steps import Unpin
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
@@ -86,7 +86,7 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Pr
 
 
 def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Step[Operation]]:
-    snapshot = Snapshot(execution.cluster.declaration, execution.survey_with(names))
+    snapshot = NodesSnapshot(execution.cluster.declaration, execution.survey_with(names))
     return with_approval(plan_stop(snapshot, names, kill=kill), terminal_only=True)
 
 
@@ -119,7 +119,7 @@ def remove_all(
         refuse_succession(cluster.store, cluster.declaration, names)
         survey = contents(cluster, execution.sessions, names, force=force)
         saved = saved_volumes.of_removal(cluster.store, names)
-        snapshot = Snapshot(cluster.declaration, survey, saved=saved)
+        snapshot = NodesSnapshot(cluster.declaration, survey, saved=saved)
         steps = plan_machine_removal(snapshot, names, force=force)
         if any(isinstance(step, RemoveCluster) for step in steps):
             snapshot_files.refuse_loss(cluster.store)

@@ -16,7 +16,7 @@ from provision.cluster.commands.up.smaller import hint_at_smaller_machines
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.nodes.creation import check_prepare
 from provision.cluster.nodes.membership import observe_membership
-from provision.cluster.nodes.planning import Request, plan_membership
+from provision.cluster.nodes.planning import MembershipRequest, plan_membership
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.survey import versions
 from provision.machines.driver import WarningDriver
@@ -75,7 +75,7 @@ def refuse_lost_keys(cluster: Cluster) -> None:
 def _with_departures(proposal: UpProposal, saved: Operation, wait: float) -> UpProposal:
     """Plan promotions, demotions and removals as `provision node` does."""
     plan = proposal.plan
-    membership = Request(
+    membership = MembershipRequest(
         promoted=plan.nodes("promote"),
         demoted=plan.nodes("demote"),
         removed=plan.nodes("remove"),

@@ -12,7 +12,7 @@ from provision.cluster.inventories import roles
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.membership import observe_membership
-from provision.cluster.nodes.planning import Request
+from provision.cluster.nodes.planning import MembershipRequest
 from provision.cluster.survey import swarm
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore
@@ -143,7 +143,7 @@ def test_a_declared_manager_is_not_demoted(project: Project) -> None:
     cluster = project.up("hosts.ini")
     operation: Any = SimpleNamespace(cluster=cluster)
     with pytest.raises(UsageError, match="c cannot become a worker"):
-        observe_membership(operation, Request(demoted=["c"], force_cost=True))
+        observe_membership(operation, MembershipRequest(demoted=["c"], force_cost=True))
     project.write("hosts.ini", "[swarm_workers]\nb\nc\n[swarm_managers]\na\n")
     roles.refuse_demotion(project.open().store, cluster.declaration.node("c"))
 

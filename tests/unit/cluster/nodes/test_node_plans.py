@@ -13,8 +13,8 @@ from provision.cluster.model.shape import Shape
 from provision.cluster.nodes import planning, steps
 from provision.cluster.nodes.data.selection import Selection
 from provision.cluster.nodes.machine_steps import Destroy
-from provision.cluster.nodes.planning import Request
-from provision.cluster.nodes.snapshot import ClusterState, Snapshot
+from provision.cluster.nodes.planning import MembershipRequest
+from provision.cluster.nodes.snapshot import ClusterState, NodesSnapshot
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
 from provision.errors import UsageError
 
@@ -66,7 +66,7 @@ def snapshots(draw):
 
     consul = Quorum("Consul servers", {name: name not in failed for name in managers})
     state = ClusterState(list(map(member, names)), consul)
-    return Snapshot(declaration.with_managers(managers), Survey(nodes, silent), state, silent)
+    return NodesSnapshot(declaration.with_managers(managers), Survey(nodes, silent), state, silent)
 
 
 def effects_of(plan):
@@ -107,7 +107,9 @@ def test_several_changes_keep_both_quorums_and_name_all_losses(snapshot, data, f
     removed = data.draw(some(snapshot.declaration.names))
     changed = data.draw(some([node.name for node in nodes if node.name not in removed]))
     demoted = [name for name in changed if snapshot.declaration.node(name).is_manager]
-    request = Request([n for n in changed if n not in demoted], demoted, removed, force, True)
+    request = MembershipRequest(
+        [n for n in changed if n not in demoted], demoted, removed, force, True
+    )
     try:
         plan = planning.plan_membership(snapshot, request)
     except UsageError:

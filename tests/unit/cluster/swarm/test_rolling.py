@@ -9,7 +9,7 @@ from provision.cluster.nodes.upgrade_plan import System, plan
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.swarm.restart_steps import FinishRestarts, Maintain
-from provision.cluster.swarm.rolling import Snapshot
+from provision.cluster.swarm.rolling import RollingSnapshot
 from provision.errors import MachineError
 
 NAMES = st.sampled_from("abcdef")
@@ -22,7 +22,7 @@ OUTDATED = System(reboot="a new kernel")
 @given(GROUPS, GROUPS, st.sets(NAMES, max_size=2), st.sets(NAMES, min_size=1))
 def test_no_plan_loses_a_quorum(managers, servers, interrupted, selected):
     groups = {"managers": managers, "servers": servers}
-    snapshot = Snapshot(SURVEY, interrupted, [Quorum(*item) for item in groups.items()])
+    snapshot = RollingSnapshot(SURVEY, interrupted, [Quorum(*item) for item in groups.items()])
     try:
         steps = plan(snapshot, dict.fromkeys(sorted(selected), OUTDATED))
     except MachineError:
@@ -51,4 +51,4 @@ def test_no_plan_loses_a_quorum(managers, servers, interrupted, selected):
 
 def test_a_node_that_does_not_answer_is_refused():
     with pytest.raises(MachineError, match="does not answer: it is off"):
-        plan(Snapshot(Survey(silent={"a": "it is off"})), {"a": OUTDATED})
+        plan(RollingSnapshot(Survey(silent={"a": "it is off"})), {"a": OUTDATED})
