@@ -17,6 +17,7 @@ import yaml
 
 from provision import text_files
 from provision.errors import DataError, Location
+from provision.notices import Notice
 
 OPTIONS_PREFIX = "#jinja2:"
 """Begins a first line that sets Jinja's options. Any text with that line is a template."""
@@ -345,6 +346,9 @@ def _represent_text(dumper: _DataDumper, value: str) -> yaml.ScalarNode:
 
 _DataDumper.add_representer(str, _represent_text)
 _DataDumper.add_representer(OwnTemplate, lambda dumper, text: dumper.represent_str(str(text)))
+# Programs may write their progress lines as YAML. This is here because `--help` imports no PyYAML.
+for _representer in (yaml.representer.SafeRepresenter, yaml.representer.Representer):
+    _representer.add_representer(Notice, lambda dumper, line: dumper.represent_str(str(line)))
 _BoundedLoader.add_constructor("!unsafe", _Base.construct_scalar)
 
 

@@ -7,8 +7,10 @@ import re
 from pathlib import Path
 
 import pytest
+import yaml
 
 import provision
+import provision.cluster.up
 from provision.grouping import with_others
 from provision.notices import Notice, Severity, as_notice, rewrite_line
 from provision.terminal import clean
@@ -16,6 +18,11 @@ from provision.terminal import clean
 
 def fields(notice):
     return notice.severity, notice.message
+
+
+@pytest.mark.parametrize("dump", [yaml.safe_dump, yaml.dump])
+def test_a_program_can_write_a_notice_as_yaml(dump):
+    assert dump([Notice.note("waiting")]) == dump(["note: waiting"])
 
 
 def test_a_notice_is_the_line_that_earlier_programs_received():
