@@ -62,8 +62,10 @@ def plan(
 
 def _despite(proposal: UpProposal, obstacle: ProvisionError) -> UpPlan:
     """Return a plan that cannot run yet, with the losses that the nodes and their disks show."""
-    result, present, losses = proposal.plan, proposal.present, []
-    if present and (leaving := result.nodes("remove")):
+    result, present = proposal.plan, proposal.present
+    leaving = result.nodes("remove")
+    losses = []
+    if present and leaving:
         survey = with_disks(proposal.survey, present, machines_of(present, present), leaving)
         effects.refuse_stranded(survey, leaving)
         losses = effects.of_removal(survey, leaving)

@@ -64,26 +64,18 @@ def verify(
     Raises:
         UsageError: the cluster or some of its machines do not exist, or no check was selected.
     """
-    if not builtin and not paths:
-        raise UsageError(
-            "there is nothing to run without the built-in checks",
-            hint="name your own tests, as in `provision verify --no-builtin tests/`",
-        )
-    for group in groups:
-        if not re.fullmatch(r"\w[\w-]*", group) or group == "ungrouped":
-            raise UsageError(
-                f"cannot add the nodes to the group {group!r}",
-                hint="name one group, such as web; repeat --group for more",
-            )
+    _refuse_bad_options(paths, groups, builtin=builtin)
     store = ClusterStore(workspace, name)
     platforms = [] if builtin else list(guests.recorded(store))
 
     def run_suite(view: ClusterView | None, **options: Any) -> Verdict:
         from provision.verify import run
 
+        if view is None or platforms:
+            view = view_with_platforms(store, view)
         verdict = run.verify(
             name,
-            view if view and not platforms else view_with_platforms(store, view),
+            view,
             report=report,
             keyword=keyword,
             junit=junit,
@@ -97,7 +89,8 @@ def verify(
             _annotate(verdict.results)
         return verdict
 
-    if platforms and not store.state_file.exists():
+    has_only_platforms = bool(platforms) and not store.state_file.exists()
+    if has_only_platforms:
         return run_suite(
             None,
             areas=(),
@@ -105,16 +98,18 @@ def verify(
             inventory=partial(_inventory_of_platforms, store, groups),
         )
     cluster = Cluster.open(workspace, name)
-    if not cluster.declaration.nodes and not paths:
+    has_nodes = bool(cluster.declaration.nodes)
+    if not has_nodes and not paths:
         raise UsageError(
             f"cluster '{name}' has no nodes, so there are no built-in checks",
             hint="name your own tests, as in `provision verify tests/`",
         )
-    builtin = builtin and bool(cluster.declaration.nodes)
+    runs_builtin = builtin and has_nodes
     machines = cluster.as_machines() if paths else cluster
     machines.require_machines()
     rows, plain_rows = machine_rows(cluster)
-    plain_rows = plain_rows if paths else []
+    if not paths:  # Only the user's tests run on machines without Docker and Consul.
+        plain_rows = []
     with ExitStack() as stack:
         if paths and cluster.declaration.is_rehearsal:
             from provision.cluster.rehearsal.controller import guarded
@@ -134,33 +129,27 @@ def verify(
         answers = executor.submit(ask_nodes, view, rows)
 
         def build_image() -> list[Finding]:
-            has_swarm = builtin and "swarm" not in answers.result()[0].unformed
-            return build_probe_image(cluster, view, sessions) if has_swarm else []
+            if not runs_builtin:
+                return []
+            is_swarm_formed = "swarm" not in answers.result()[0].unformed
+            return build_probe_image(cluster, view, sessions) if is_swarm_formed else []
 
         image_build = executor.submit(build_image)
         # This imports pytest while the thread above connects to the nodes.
-        from provision.verify.run import AREAS
+        areas = _builtin_areas(has_consul=view.has_consul)
 
         nodes = answers.result()
         explanations = Explanations(nodes)
-
-        def lasting_faults(check: str, subject: str) -> list[Fault]:
-            faults = explanations.faults(check.partition(".")[0], subject)
-            return [fault for fault in faults if fault.is_lasting]
-
-        swarm_faults = [
-            Finding(fault.node, fault.problem, hint="run `provision status` for the repair")
-            for node in nodes
-            for fault in lasting_faults("swarm", node.name)
-        ]
+        swarm_faults = _swarm_faults(explanations, nodes)
+        checked_view = replace(
+            with_settings(view, cluster),
+            is_lasting=lambda check, subject: bool(_lasting_faults(explanations, check, subject)),
+            unformed=nodes[0].unformed if nodes else (),
+            all_pairs=all_pairs,
+        )
         verdict = run_suite(
-            replace(
-                with_settings(view, cluster),
-                is_lasting=lambda check, subject: bool(lasting_faults(check, subject)),
-                unformed=nodes[0].unformed if nodes else (),
-                all_pairs=all_pairs,
-            ),
-            areas=[area for area in AREAS if builtin and (area != "consul" or view.has_consul)],
+            checked_view,
+            areas=areas if runs_builtin else [],
             prepare=lambda: swarm_faults or image_build.result(),
             started=lambda sizes: started(sizes, [*nodes, *plain_rows]),
             inventory=partial(_inventory, cluster, hosts or view, platforms, groups),
@@ -168,6 +157,43 @@ def verify(
         )
         image_build.result()
         return verdict
+
+
+def _refuse_bad_options(
+    paths: Sequence[Path | str], groups: Sequence[str], *, builtin: bool
+) -> None:
+    if not builtin and not paths:
+        raise UsageError(
+            "there is nothing to run without the built-in checks",
+            hint="name your own tests, as in `provision verify --no-builtin tests/`",
+        )
+    for group in groups:
+        is_one_name = re.fullmatch(r"\w[\w-]*", group) is not None
+        if not is_one_name or group == "ungrouped":
+            raise UsageError(
+                f"cannot add the nodes to the group {group!r}",
+                hint="name one group, such as web; repeat --group for more",
+            )
+
+
+def _lasting_faults(explanations: Explanations, check: str, subject: str) -> list[Fault]:
+    """Return the faults that explain the failure of a check, and that waiting cannot end."""
+    area = check.partition(".")[0]
+    return [fault for fault in explanations.faults(area, subject) if fault.is_lasting]
+
+
+def _swarm_faults(explanations: Explanations, nodes: Sequence[NodeStatus]) -> list[Finding]:
+    return [
+        Finding(fault.node, fault.problem, hint="run `provision status` for the repair")
+        for node in nodes
+        for fault in _lasting_faults(explanations, "swarm", node.name)
+    ]
+
+
+def _builtin_areas(*, has_consul: bool) -> list[str]:
+    from provision.verify.run import AREAS
+
+    return [area for area in AREAS if has_consul or area != "consul"]
 
 
 def _inventory(

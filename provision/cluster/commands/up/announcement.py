@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from provision import deprecation, grouping
+from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.driver_choice import remove_failed_attempt
 from provision.cluster.commands.up.inventory_resets import RESET
@@ -35,12 +36,7 @@ class Announce(SetupStep):
     def run(self, operation: Operation, /) -> None:
         cluster, output = operation.cluster, operation.output
         plan, choice = self.proposal.plan, self.proposal.choice
-        kind = "machine" if cluster.declaration.is_rehearsal else "node"
-        nodes = quantity(len(self.proposal.specs), kind)
-        if cluster.declaration.is_rehearsal:
-            images = (machine.image or DEFAULT_RELEASE for machine in cluster.declaration.machines)
-            nodes += f" · {' and '.join(dict.fromkeys(map(system_name, images)))}"
-        output.heading(f"{cluster.name} · {nodes} · {cluster.driver.name}")
+        output.heading(self._heading(cluster))
         if choice.reason:
             operation.progress(f"driver {choice.driver}: {choice.reason}")
         if not plan.needs_approval:
@@ -52,27 +48,44 @@ class Announce(SetupStep):
         if self.proposal.versions:
             versions.write(cluster.store, self.proposal.versions)
 
+    def _heading(self, cluster: Cluster) -> str:
+        count, declaration = len(self.proposal.specs), cluster.declaration
+        if declaration.is_rehearsal:
+            images = [machine.image or DEFAULT_RELEASE for machine in declaration.machines]
+            systems = dict.fromkeys(map(system_name, images))
+            contents = f"{quantity(count, 'machine')} · {' and '.join(systems)}"
+        else:
+            contents = quantity(count, "node")
+        return f"{cluster.name} · {contents} · {cluster.driver.name}"
+
 
 def _announce(plan: UpPlan, output: CommandOutput) -> None:
     """Show what a plan that needs no approval does to the things that users have brought."""
 
     def kind(change: Change) -> tuple[str, str]:
         pattern = grouping.pattern(change.details, change.node)
-        return change.verb, change.node + pattern if output.verbosity else pattern
+        if output.verbosity:  # Each node gets a line of its own.
+            pattern = change.node + pattern
+        return change.verb, pattern
 
     for change, others in grouping.grouped(plan.changes, lambda change: change.node, kind):
-        if change.verb == "undeclared":
-            text = Notice.warning(f"{change.node} {change.details}")
-            output.progress("", grouping.with_others(text, others))
-        elif change.verb == RESET:
-            text = Notice.note(f"{change.node}: {change.details}")
-            output.progress("", grouping.with_others(text, others))
-        elif change.verb == "adopt":
-            text = Notice.note(f"adopting {change.node}: {change.details}")
-            output.progress("", grouping.with_others(text, others))
+        if notice := _notice_of(change):
+            message = grouping.with_others(notice.message, others)
+            output.progress("", Notice(notice.severity, message))
     for effect in plan.effects:
         severity = Severity.WARNING if effect.verb == Verb.STOP else Severity.NOTE
         output.progress("", Notice(severity, str(effect)))
+
+
+def _notice_of(change: Change) -> Notice | None:
+    """Return what the user has to know about a change, or None if the phases show it."""
+    if change.verb == "undeclared":
+        return Notice.warning(f"{change.node} {change.details}")
+    if change.verb == RESET:
+        return Notice.note(f"{change.node}: {change.details}")
+    if change.verb == "adopt":
+        return Notice.note(f"adopting {change.node}: {change.details}")
+    return None
 
 
 def _announce_addresses(plan: UpPlan, output: CommandOutput) -> None:

@@ -10,15 +10,15 @@ from provision.cluster.commands.up import inventory_plan
 from provision.cluster.model.changes import Change, Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.model.shape import Shape
-from provision.cluster.survey import (
-    effects,
-    restart,
-)
+from provision.cluster.survey import effects, restart
 from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.model import Survey
 from provision.errors import ProvisionError
 from provision.inventory.rehearsal import Rehearsal
 from provision.machines.driver import MachineState
+
+_REPLACED_PARTS = {"demote": "role", inventory_plan.APPLY: "settings"}
+"""The part of a node that a change with this verb replaces."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,14 +88,13 @@ class UpPlan:
 
     def cost(self) -> str:
         """Return how the number of tolerated failures changes, or "" if it stays the same."""
-        if self.old is None or len(self.old.managers) == len(self.new.managers):
+        old = len(self.old.managers) if self.old else 0
+        new = len(self.new.managers)
+        if old in (0, new):
             return ""
-        if not self.old.managers:
-            return ""
-        old, new = len(self.old.managers), len(self.new.managers)
-        subject = "managers" + (
-            ", which are also the Consul servers" if self.new.has_consul else ""
-        )
+        subject = "managers"
+        if self.new.has_consul:
+            subject += ", which are also the Consul servers"
         return (
             f"{subject}: {old} -> {new}; tolerated failures: {(old - 1) // 2} -> {(new - 1) // 2}"
         )
@@ -109,42 +108,55 @@ def compare(
     Parameters:
         states: the states of the machines that exist.
     """
-    changes = []
-    if before is not None:
-        staying = [
-            (node, after.node(node.name)) for node in before.nodes if node.name in after.names
-        ]
-        promoted = [new.name for old, new in staying if new.is_manager and not old.is_manager]
-        demoted = [new.name for old, new in staying if old.is_manager and not new.is_manager]
-        leaving = [node for node in before.nodes if node.name not in after.names]
-        has_consul = before.has_consul and after.has_consul
-        server, client = (", Consul server", ", Consul client") if has_consul else ("", "")
-        removal = (
-            f"drain, leave swarm{' and Consul' if has_consul else ''}, destroy with its volumes"
-        )
-        # In this order, each step keeps the quorum, and the command can be run again after it.
-        changes += [Change("promote", n, f"worker -> manager{server}") for n in promoted]
-        changes += [Change("demote", n, f"manager -> worker{client}") for n in demoted[::-1]]
-        changes += [
-            Change("remove", node.name, f"demote, {removal}" if node.is_manager else removal)
-            for node in sorted(leaving, key=lambda node: (node.is_manager, -node.index))
-        ]
-        if before.has_consul != after.has_consul:
-            switch = "add Consul" if after.has_consul else "stop managing Consul; its data stays"
-            changes += [Change("configure", new.name, switch) for _, new in staying]
+    changes = _changes_of_members(before, after) if before else []
     for node in after.machines:
         state = states.get(node.name)
         roles = "plain machine" if node.is_plain else after.resolve(node).roles
-        if state is None and node.is_inventory_machine:
-            changes.append(Change("create", node.name, f"{roles}; {_size(node)}"))
-        elif state is None:
-            changes.append(Change("adopt" if node.is_server else "create", node.name, roles))
-        elif state is not MachineState.RUNNING:
+        if state is None:
+            changes.append(_addition(node, roles))
+            continue
+        if state is not MachineState.RUNNING:
             changes.append(Change("start", node.name, f"{roles}; its machine is {state}"))
         was_plain = before is not None and node.name in before.plain_names
-        if was_plain and state is not None and not node.is_plain:
+        if was_plain and not node.is_plain:
             changes.append(Change("adopt", node.name, f"plain machine -> {roles}"))
     return UpPlan(before, after, changes)
+
+
+def _changes_of_members(before: Declaration, after: Declaration) -> list[Change]:
+    """Return the promotions, demotions and removals, and the addition or the end of Consul."""
+    staying = [node.name for node in before.nodes if node.name in after.names]
+    old_managers = {node.name for node in before.managers}
+    new_managers = {node.name for node in after.managers}
+    promoted = [name for name in staying if name in new_managers - old_managers]
+    demoted = [name for name in staying if name in old_managers - new_managers]
+    leaving = [node for node in before.nodes if node.name not in after.names]
+    leaving.sort(key=lambda node: (node.is_manager, -node.index))
+
+    promotion, demotion, departure = "worker -> manager", "manager -> worker", "leave swarm"
+    if before.has_consul and after.has_consul:
+        promotion += ", Consul server"
+        demotion += ", Consul client"
+        departure += " and Consul"
+    removal = f"drain, {departure}, destroy with its volumes"
+
+    # In this order, each step keeps the quorum, and the command can be run again after it.
+    changes = [Change("promote", name, promotion) for name in promoted]
+    changes += [Change("demote", name, demotion) for name in reversed(demoted)]
+    for node in leaving:
+        details = f"demote, {removal}" if node.is_manager else removal
+        changes.append(Change("remove", node.name, details))
+    if before.has_consul != after.has_consul:
+        details = "add Consul" if after.has_consul else "stop managing Consul; its data stays"
+        changes += [Change("configure", name, details) for name in staying]
+    return changes
+
+
+def _addition(node: DeclaredNode, roles: str) -> Change:
+    """Return the change for a machine that does not exist in the cluster."""
+    if node.is_inventory_machine:
+        return Change("create", node.name, f"{roles}; {_size(node)}")
+    return Change("adopt" if node.is_server else "create", node.name, roles)
 
 
 def _size(node: DeclaredNode) -> str:
@@ -158,10 +170,11 @@ def with_changes(plan: UpPlan, changes: Iterable[Change], survey: Survey) -> UpP
     all_changes, all_effects = list(plan.changes), list(plan.effects)
     for change in changes:
         restarts = {(other.node, other.program) for other in all_changes if other.program}
-        if (change.node, change.program) in restarts or change in all_changes:
+        restarts_already = (change.node, change.program) in restarts
+        if restarts_already or change in all_changes:
             continue
         all_changes.append(change)
-        if subject := {"demote": "role", inventory_plan.APPLY: "settings"}.get(change.verb):
+        if subject := _REPLACED_PARTS.get(change.verb):
             all_effects.append(
                 Effect(Verb.REPLACE, Kind.PART, f"the {subject}", change.node, change.details)
             )

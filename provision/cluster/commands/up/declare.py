@@ -11,7 +11,7 @@ from typing import Any
 
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.up import inventory_plan, role_arguments, without_consul
+from provision.cluster.commands.up import inventory_declaration, role_arguments, without_consul
 from provision.cluster.commands.up.driver_choice import DriverChoice, select_driver
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.smaller import hint_at_smaller_machines
@@ -91,7 +91,7 @@ def declared(
     if options.machines and variables:
         sizes = {name: str(value) for name, value in variables.items() if name in VARIABLES}
         options = replace(options, machine_overrides=sizes)
-    return inventory_plan.declare(store, state, options)
+    return inventory_declaration.declare(store, state, options)
 
 
 def _with_driver(

@@ -8,7 +8,7 @@ from dataclasses import replace
 from provision.agent.cluster.survey.stored import may_hold_data
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.up import inventory_plan
+from provision.cluster.commands.up import inventory_plan, inventory_warnings
 from provision.cluster.commands.up.changes import UpPlan, with_changes
 from provision.cluster.model.changes import Change, Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration
@@ -42,7 +42,8 @@ def with_differences(
     changes += resizes
     changes += _undeclared(cluster, request)
     changes += inventory_plan.changes(present, preview)
-    for section in SECTIONS.values() if install else [owner]:
+    sections = list(SECTIONS.values()) if install else [owner]
+    for section in sections:
         changes += section.changes(preview, survey)
     changes += addresses.changes(preview, survey, cluster.endpoints)
     exposures: list[str] = []
@@ -51,8 +52,9 @@ def with_differences(
         selected = [server for server in plan.addresses if server.reason]
         is_restricted = port_restriction.is_on(preview, survey)
         exposures += network.warnings(preview, survey, selected, is_restricted=is_restricted)
-    ignored = [*inventory_plan.warnings(preview, request), *_ignored_sizes(preview, request)]
-    return with_changes(replace(plan, changes=[], warnings=[*ignored, *exposures]), changes, survey)
+    ignored = [*inventory_warnings.warnings(preview, request), *_ignored_sizes(preview, request)]
+    without_changes = replace(plan, changes=[], warnings=[*ignored, *exposures])
+    return with_changes(without_changes, changes, survey)
 
 
 def of_recreated_machines(
@@ -88,12 +90,14 @@ def _of_lost_data(survey: Survey, name: str, *, keeps_volumes: bool) -> Iterator
 
 def _with_contents(change: Change, survey: Survey) -> Change:
     """Return a change that says what a server holds, if it adopts one."""
-    node = survey.nodes.get(change.node)
     if change.verb != "adopt":
         return change
     if reason := survey.why_unknown(change.node):
         return replace(change, details=f"{change.details}; its contents are unknown: {reason}")
-    counts = {"container": len(node.containers), "volume": len(node.volumes)} if node else {}
+    node = survey.nodes.get(change.node)
+    if node is None:
+        return change
+    counts = {"container": len(node.containers), "volume": len(node.volumes)}
     if texts := [quantity(count, kind) for kind, count in counts.items() if count]:
         return replace(change, details=f"{change.details}; keeps its {' and '.join(texts)}")
     return change
@@ -112,7 +116,9 @@ def _undeclared(cluster: Cluster, request: ClusterRequest) -> Iterator[Change]:
     else:
         return
     declaration = cluster.declaration
-    for name in (name for name in members if name not in declared_names):
+    for name in members:
+        if name in declared_names:
+            continue
         if declaration.machine(name).is_plain:
             state = f"is no longer in {place}, but keeps its machine"
         elif declaration.is_rehearsal:

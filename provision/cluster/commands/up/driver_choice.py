@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.declaration import Declaration
@@ -48,28 +48,35 @@ def select_driver(
         UsageError: another driver has created machines, or no driver works.
     """
     requested = None if driver == "auto" else driver
-    if declaration.created_by_up and (requested or (state and state.driver)) in _SUBNET_DRIVERS:
+    stored = state.driver if state else None
+    uses_subnet = (requested or stored) in _SUBNET_DRIVERS
+    if declaration.created_by_up and uses_subnet:
         indexes = [node.index for node in declaration.created_by_up]
         subnets.require_addresses(declaration.subnet, indexes)
-    if state is None or (state.driver == "static" and not state.machines):
-        return DriverChoice(*_new_driver(declaration, requested, options))
+    if state is None:
+        return _new_driver(declaration, requested, options)
     if state.machines:
         return _kept_driver(state, requested)
+    if state.driver == "static":
+        return _new_driver(declaration, requested, options)
     # The state omits machines that failed to start, although they may hold data.
     previous = Cluster.from_state(store, state)
     try:
         machines = [m for m in previous.driver.machines(previous.spec) if m.driver == state.driver]
     except MachineError:
         if previous.driver.check():  # a driver that cannot work must not block all others
-            return DriverChoice(*_new_driver(declaration, requested, options))
+            return _new_driver(declaration, requested, options)
         raise
-    if any(machine.detail != INCOMPLETE for machine in machines):
+    has_finished_machine = any(machine.detail != INCOMPLETE for machine in machines)
+    if has_finished_machine:
         return _kept_driver(state, requested)
-    name, reason = _new_driver(
-        declaration, requested or (state.driver if machines else None), options
-    )
-    is_same = name == state.driver and options.items() <= state.driver_options.items()
-    return DriverChoice(name, reason, None if is_same else previous)
+    if machines and not requested:
+        requested = state.driver
+    choice = _new_driver(declaration, requested, options)
+    has_same_options = options.items() <= state.driver_options.items()
+    if choice.driver == state.driver and has_same_options:
+        return choice
+    return replace(choice, abandoned=previous)
 
 
 def remove_failed_attempt(cluster: Cluster) -> None:
@@ -93,15 +100,16 @@ def _kept_driver(state: ClusterState, requested: str | None) -> DriverChoice:
 
 def _new_driver(
     declaration: Declaration, requested: str | None, options: Mapping[str, str]
-) -> tuple[str, str]:
+) -> DriverChoice:
     if requested == "static" and declaration.created_by_up:
         raise UsageError(
             "the static driver creates no machines",
             hint="run `provision up user@address ...` with existing servers",
         )
     if requested:
-        return requested, ""
+        return DriverChoice(requested)
     if not declaration.created_by_up and (first := declaration.nodes[0].driver):
-        return first, ""
+        return DriverChoice(first)
     specs = [node.spec() for node in declaration.created_by_up]
-    return choose_driver(specs, declaration.subnet, options)
+    name, reason = choose_driver(specs, declaration.subnet, options)
+    return DriverChoice(name, reason)

@@ -54,9 +54,10 @@ def with_dry_run(proposal: UpProposal, sessions: Sessions) -> UpPlan:
     This takes about as long as the playbooks themselves, and never leads to a refusal.
     """
     result, present = proposal.plan, proposal.present
-    if present is None or not (present.nodes and result.new.nodes):
+    if present is None or not present.nodes or not result.new.nodes:
         return result
-    has_consul, store = result.new.has_consul, present.store
+    has_consul = result.new.has_consul
+    is_imported = present.store.imported.exists()
     verbs = ("create", "adopt", "start", "remove")
     busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
     nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
@@ -70,21 +71,28 @@ def with_dry_run(proposal: UpProposal, sessions: Sessions) -> UpPlan:
     facts: _Facts = {}
     if nodes:
         changes += playbook_changes(cluster, sessions, nodes, ["install"], "configure", facts)
-    is_same = not any(map(result.nodes, (*verbs, "promote", "demote")))
-    if nodes and is_same and has_consul == present.has_consul:
+    changes_members = bool(busy_nodes or result.nodes("promote") or result.nodes("demote"))
+    keeps_consul_as_it_is = has_consul == present.has_consul
+    if nodes and keeps_consul_as_it_is and not changes_members:
         # Skip Consul on an imported cluster: it lacks the server keys that the playbook copies.
-        parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
+        checks_consul = has_consul and not is_imported
+        parts = ["consul", "swarm"] if checks_consul else ["swarm"]
         changes += playbook_changes(cluster, sessions, nodes, parts, "update", facts)
         changes += pending_repairs(cluster, sessions)
     changes += [*_switches(cluster, result.new), *differences]
     result = with_changes(result, changes, proposal.survey)
-    if store.imported.exists():  # An export omits the inventory that its nodes follow.
+    if is_imported:  # An export omits the inventory that its nodes follow.
         present = inventory_plan.carry(present, proposal.cluster)
     variables = changed_variables(present, proposal.cluster) if result.changes else {}
     notes = [*result.notes, *_improvements(facts)]
-    refusals = filter(None, (values.get("swarm_record_refusal") for values in facts.values()))
-    warnings = [*result.warnings, *(f"`bootstrap` would fail: {text}" for text in refusals)]
+    warnings = [*result.warnings, *_failures_of_bootstrap(facts)]
     return replace(result, variables=variables, notes=notes, warnings=warnings)
+
+
+def _failures_of_bootstrap(facts: _Facts) -> Iterator[str]:
+    for values in facts.values():
+        if refusal := values.get("swarm_record_refusal"):
+            yield f"`bootstrap` would fail: {refusal}"
 
 
 def _improvements(facts: _Facts) -> Iterator[str]:
@@ -100,15 +108,14 @@ def _switches(cluster: Cluster, after: Declaration) -> Iterator[Change]:
     A dry run does not find them, because its inventory still has the old values.
     """
     before = cluster.declaration
-    switches = [
-        ("autolock", bool(before.autolock), bool(after.autolock)),
-        ("draining of managers", before.drain_managers, after.drain_managers),
-    ]
-    if after.has_consul:
-        switches += [
-            ("Consul's TLS and ACLs", not before.insecure_consul, not after.insecure_consul)
-        ]
-    texts = [f"turn {name} {'on' if new else 'off'}" for name, old, new in switches if old != new]
+    turned: dict[str, bool] = {}
+    if bool(before.autolock) != bool(after.autolock):
+        turned["autolock"] = bool(after.autolock)
+    if before.drain_managers != after.drain_managers:
+        turned["draining of managers"] = after.drain_managers
+    if after.has_consul and bool(before.insecure_consul) != bool(after.insecure_consul):
+        turned["Consul's TLS and ACLs"] = not after.insecure_consul
+    texts = [f"turn {name} {'on' if is_on else 'off'}" for name, is_on in turned.items()]
     for node in cluster.nodes:
         if texts and node.swarm == "manager":
             yield Change("configure", node.name, "store the new settings")
@@ -128,7 +135,8 @@ def playbook_changes(
     Parameters:
         facts_by_node: receives the facts that the roles set.
     """
-    results, failed_nodes = _Results(), set[str]()
+    results = _Results()
+    failed_nodes: set[str] = set()
     results.facts = {} if facts_by_node is None else facts_by_node
     variables = {**role_arguments.set_by_up(cluster, nodes), "provision_notes_improvements": True}
     try:
@@ -145,24 +153,35 @@ def playbook_changes(
         recap = error.run.recap.items()
         failed_nodes = {name for name, tally in recap if tally.failed or tally.unreachable}
     for node in nodes:
-        titles = list(dict.fromkeys(results.titles.get(node, ())))
-        if len(titles) > _SHOWN_TASKS:
-            titles[_SHOWN_TASKS:] = [quantity(len(titles) - _SHOWN_TASKS, "other task")]
-        if node in failed_nodes:
-            titles.append("more" if titles else "unknown; run `provision status` to see why")
+        titles = _shown_titles(results.titles.get(node, ()), has_failed=node in failed_nodes)
         if titles:
             yield Change(verb, node, ", ".join(titles))
-        facts = results.facts.get(node, {})
-        if labels := facts.get("swarm_new_labels"):
-            yield Change(verb, node, f"set label {', '.join(labels)}")
-        for label in facts.get("swarm_lost_labels", ()):
-            is_held = label in facts.get("swarm_held_labels", ())
-            reason = "; it stays while a service with mounts needs it" if is_held else ""
-            yield Change(verb, node, f"no longer in the inventory: label {label}{reason}")
+        for details in _label_changes(results.facts.get(node, {})):
+            yield Change(verb, node, details)
         if (node, "docker") in results.restarts:
             yield Change("restart", node, "restart Docker", program="docker")
         if (node, "consul") in results.restarts:
             yield Change("update", node, "restart Consul", program="consul")
+
+
+def _shown_titles(all_titles: Sequence[str], *, has_failed: bool) -> list[str]:
+    """Return the first titles of a node's changed tasks, and what is known about the others."""
+    titles = list(dict.fromkeys(all_titles))
+    shown, hidden = titles[:_SHOWN_TASKS], titles[_SHOWN_TASKS:]
+    if hidden:
+        shown.append(quantity(len(hidden), "other task"))
+    if has_failed:
+        shown.append("more" if titles else "unknown; run `provision status` to see why")
+    return shown
+
+
+def _label_changes(facts: Mapping[str, Any]) -> Iterator[str]:
+    if labels := facts.get("swarm_new_labels"):
+        yield f"set label {', '.join(labels)}"
+    for label in facts.get("swarm_lost_labels", ()):
+        is_held = label in facts.get("swarm_held_labels", ())
+        reason = "; it stays while a service with mounts needs it" if is_held else ""
+        yield f"no longer in the inventory: label {label}{reason}"
 
 
 class _Results:
@@ -204,7 +223,9 @@ def changed_variables(before: Cluster, after: Cluster) -> dict[str, tuple[Any, A
     }
     settings = (old.keys() | new.keys()) - {versions.CONSUL, "provision_inventory_settings"}
     names = sorted(name for name in settings if old.get(name) != new.get(name))
-    specs = {name: spec for role in _ROLES if names for name, spec in role_variables(role).items()}
+    if not names:
+        return {}
+    specs = {name: spec for role in _ROLES for name, spec in role_variables(role).items()}
     specs = {name: spec for name, spec in specs.items() if name not in may_be_secret}
     return {
         name: (_shown(old.get(name), specs.get(name)), _shown(new.get(name), specs.get(name)))
@@ -216,8 +237,14 @@ def _shown(value: Any, spec: Mapping[str, Any] | None) -> Any:
     """Return a value only if a role declares that it is no secret, and it cannot contain one."""
     if value is None or isinstance(value, bool):
         return value
+    is_declared_public = spec is not None and not spec.get("no_log")
     parts = value if isinstance(value, list) else [value]
-    is_plain = all(
-        isinstance(part, str | int | float) and not set("@?=") & set(str(part)) for part in parts
-    )
-    return value if spec is not None and not spec.get("no_log") and is_plain else _HIDDEN
+    may_contain_secret = any(_may_contain_secret(part) for part in parts)
+    return value if is_declared_public and not may_contain_secret else _HIDDEN
+
+
+def _may_contain_secret(part: Any) -> bool:
+    """Return whether a value is nested, or could be a URL or an assignment with a password."""
+    if not isinstance(part, str | int | float):
+        return True
+    return any(character in str(part) for character in "@?=")

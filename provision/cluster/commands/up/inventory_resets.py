@@ -30,7 +30,8 @@ def without_lost_switches(
     defaults: dict[str, Any] = {}
     for variable, field in names.SWITCHES.items():
         if variable in lost and getattr(request, field) is None:
-            defaults[field] = field == "has_consul"
+            is_set_by_default = field == "has_consul"
+            defaults[field] = is_set_by_default
     return replace(request, **defaults)
 
 
@@ -73,5 +74,6 @@ def _stored(declaration: Declaration, name: str) -> dict[str, str]:
     values = {names.AVAILABILITY: declaration.resolve(declaration.node(name)).availability}
     for variable, field in names.SWITCHES.items():
         is_set = bool(getattr(declaration, field))
-        values[variable] = str(not is_set if field == "insecure_consul" else is_set).lower()
+        is_on = not is_set if field == "insecure_consul" else is_set
+        values[variable] = str(is_on).lower()
     return values

@@ -38,7 +38,8 @@ def notes(
         lines += _number_of_managers(cluster, present)
     if cluster.declaration.nodes:
         lines += _unused_variables(cluster.project, sources)
-    if cluster.declaration.inventory_machines and sources and not cluster.declaration.is_rehearsal:
+    is_adapted = cluster.declaration.inventory_machines and not cluster.declaration.is_rehearsal
+    if is_adapted and sources:
         lines += _rehearsal(cluster, sources[0], project or ProjectFile())
     for variable, text in cluster.declaration.machine_overrides.items():
         lines.append(f"{variable} is {text} for all machines; `-e {variable}=` undoes this")
@@ -56,9 +57,10 @@ def notes(
 
 def _other_groups(inventory: Inventory, present: Cluster | None) -> Iterator[str]:
     """Say how groups that look like roles can select them."""
-    groups = [str(group) for group, hosts in inventory.groups_map().items() if hosts]
-    placed = {host for group in names.ROLE_GROUPS for host in inventory.groups_map().get(group, ())}
-    unplaced = [group for group in groups if placed.isdisjoint(inventory.groups_map()[group])]
+    members = inventory.groups_map()
+    groups = [str(group) for group, hosts in members.items() if hosts]
+    placed = {host for group in names.ROLE_GROUPS for host in members.get(group, ())}
+    unplaced = [group for group in groups if placed.isdisjoint(members[group])]
     candidates = [group for group in unplaced if not _FOREIGN_GROUP.search(group)]
     uses_consul_groups = names.CONSUL_SERVERS in groups or names.CONSUL_CLIENTS in groups
     advice = []

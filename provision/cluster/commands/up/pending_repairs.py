@@ -21,7 +21,9 @@ def pending_repairs(cluster: Cluster, sessions: Sessions) -> Iterator[Change]:
     """Yield a change for each repair. Without a working swarm, the playbooks report the changes."""
     view = snapshot.frozen(with_settings(cluster.view(sessions), cluster))
     swarms = [state.docker.swarm for state in snapshot.of_all(view, "dockerd").values()]
-    if not any(swarm.get("ControlAvailable") and not swarm.get("Error") for swarm in swarms):
+    managers = [swarm for swarm in swarms if swarm.get("ControlAvailable")]
+    has_working_manager = any(not swarm.get("Error") for swarm in managers)
+    if not has_working_manager:
         return
     manager = view.managers[0].name
     for fault in _faults(view, is_imported=cluster.store.imported.exists()):

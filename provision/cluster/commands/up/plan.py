@@ -90,10 +90,10 @@ def _create_machines(proposal: UpProposal, request: UpRequest, machines: Machine
 def _restart_resized_vms(proposal: UpProposal, request: UpRequest) -> Steps:
     changes = proposal.full_plan
     # After an interruption at the last machine, the installation finishes its restart.
-    may_be_unfinished = (
-        not request.install and changes.old is not None and resize.needs_restart(proposal.cluster)
-    )
-    if not changes.new.nodes or not (changes.reboots or may_be_unfinished):
+    may_have_restarted = changes.old is not None and resize.needs_restart(proposal.cluster)
+    may_be_unfinished = may_have_restarted and not request.install
+    has_work = bool(changes.reboots) or may_be_unfinished
+    if not changes.new.nodes or not has_work:
         return []
     expected = _Effects.of(proposal).of_reboots
     new = changes.new_nodes

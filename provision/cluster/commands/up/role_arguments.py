@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -38,6 +39,19 @@ the role ignores the value.
 """
 
 
+@dataclass(frozen=True, slots=True)
+class _WrongValue:
+    """A variable of a node, and a description of the values that it can have."""
+
+    node: str
+    name: str
+    expected: str
+
+    def line(self, cluster: Cluster, *, needed_by: str) -> str:
+        place = _place(cluster, self.node, self.name)
+        return f"{place}: {needed_by} needs {self.name} as {self.expected}"
+
+
 def check(cluster: Cluster, *, install: bool) -> list[str]:
     """Return a warning for each variable on which a playbook may fail later.
 
@@ -55,19 +69,20 @@ def check(cluster: Cluster, *, install: bool) -> list[str]:
     values = {node: node_variables.declared_variables(cluster, node) for node in nodes}
     fatal: dict[str, None] = {}
     later: dict[str, None] = {}
-    for role in (role for role in _ROLES if role not in skipped):
+    for role in _ROLES:
+        if role in skipped:
+            continue
         runs_now = install and role != "swarm"
-        for node, name, expected in _problems(role, values):
-            line = f"{_place(cluster, node, name)}: the role {role} needs {name} as {expected}"
+        for wrong in _problems(role, values):
+            line = wrong.line(cluster, needed_by=f"the role {role}")
+            written = node_variables.written_variables(cluster, wrong.node)[wrong.name]
             # A template may give another value when the facts are known.
-            is_certain = not _is_template(node_variables.written_variables(cluster, node)[name])
-            if runs_now and is_certain:
+            if runs_now and not _is_template(written):
                 fatal[line] = None
             else:
                 later[line] = None
-        for node, name, expected in _malformed(role, values):
-            line = f"{_place(cluster, node, name)}: {role.title()} needs {name} as {expected}"
-            later[line] = None
+        for wrong in _malformed(role, values):
+            later[wrong.line(cluster, needed_by=role.title())] = None
     if fatal:
         raise UsageError(
             "nothing was changed, because the roles do not accept these variables:"
@@ -86,8 +101,8 @@ def set_by_up(cluster: Cluster, nodes: Sequence[str]) -> dict[str, bool]:
     }
 
 
-def _problems(role: str, values: Mapping[str, Mapping[str, Any]]) -> Iterator[tuple[str, str, str]]:
-    """Yield the node, the name and the expected kind of each wrong value."""
+def _problems(role: str, values: Mapping[str, Mapping[str, Any]]) -> Iterator[_WrongValue]:
+    """Yield each value that the role's specification refuses."""
     specs = role_variables(role)
     for node, variables in values.items():
         for name in sorted((variables.keys() & specs.keys()) - set(_SET_BY_UP)):
@@ -95,20 +110,18 @@ def _problems(role: str, values: Mapping[str, Mapping[str, Any]]) -> Iterator[tu
                 continue
             # The errors are not shown, because they quote the value, which may come from a vault.
             if not is_tolerated(find_errors({name: specs[name]}, {name: variables[name]})):
-                yield node, name, _expected(specs[name])
+                yield _WrongValue(node, name, _expected(specs[name]))
 
 
-def _malformed(
-    role: str, values: Mapping[str, Mapping[str, Any]]
-) -> Iterator[tuple[str, str, str]]:
-    """Yield the node, the name and the expected format of each value that its program refuses."""
+def _malformed(role: str, values: Mapping[str, Mapping[str, Any]]) -> Iterator[_WrongValue]:
+    """Yield each value whose format its program refuses."""
     for name in sorted(_FORMATS.keys() & role_variables(role).keys()):
         pattern, expected = _FORMATS[name]
         for node, variables in values.items():
             if name not in variables or _is_template(variables[name]):
                 continue
             if not re.fullmatch(pattern, str(variables[name]), re.IGNORECASE):
-                yield node, name, expected
+                yield _WrongValue(node, name, expected)
 
 
 def _is_template(value: Any) -> bool:

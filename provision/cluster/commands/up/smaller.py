@@ -23,7 +23,8 @@ def hint_at_smaller_machines(declaration: Declaration, *, has_machines: bool) ->
         yield
     except DoesNotFit as error:
         if error.capacity:
-            error.hint = _hint(declaration, error.capacity, has_machines=has_machines) or error.hint
+            hint = _hint(declaration, error.capacity, has_machines=has_machines)
+            error.hint = hint or error.hint
         elif declaration.inventory_machines:
             error.hint = SMALLER_HINT
         raise
@@ -33,7 +34,8 @@ def _hint(declaration: Declaration, capacity: Capacity, *, has_machines: bool) -
     """Return options that fit and the way to a larger host, or "" to keep the driver's hint."""
     nodes = [node for node in declaration.machines if not node.is_server]
     cpus = max(node.cpus for node in nodes)
-    size = capacity.fitting(Size(len(nodes), cpus, max(node.memory for node in nodes)))
+    memory = max(node.memory for node in nodes)
+    size = capacity.fitting(Size(len(nodes), cpus, memory))
     if size is None:
         return ""
     is_fewer = size.count < len(nodes)

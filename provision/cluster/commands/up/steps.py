@@ -94,7 +94,9 @@ class SetupStep(Step[Operation]):
     disturbs = False
 
     def look_again(self, operation: Operation, /) -> Sequence[Effect]:
-        survey = look_at(operation, self.restarting) if self.restarting else Survey()
+        if not self.restarting:
+            return []
+        survey = look_at(operation, self.restarting)
         return [loss for name in self.restarting for loss in of_temporary_containers(survey, name)]
 
 
@@ -120,8 +122,8 @@ class PrepareImage(SetupStep):
         for name in self.removed:
             cluster.endpoints.pop(name, None)
         prepare(cluster, self.machines.specs, progress)
-        is_known = not self.asks_versions or versions.CONSUL in versions.read(cluster.store)
-        if cluster.endpoints and not is_known:
+        lacks_versions = self.asks_versions and versions.CONSUL not in versions.read(cluster.store)
+        if cluster.endpoints and lacks_versions:
             versions.renew(cluster, operation.sessions)
         if self.baked:
             variables = {**cluster.variables, **self.variables}
@@ -134,7 +136,8 @@ class PrepareImage(SetupStep):
             )
         existing = cluster.as_machines().endpoints
         new = [spec for spec in self.machines.specs if spec.name not in existing]
-        return ", ".join(dict.fromkeys(s.image.partition("#sha")[0] for s in new if s.image))
+        images = [spec.image.partition("#sha")[0] for spec in new if spec.image]
+        return ", ".join(dict.fromkeys(images))
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,14 +174,19 @@ class CreateMachines(SetupStep):
                     machines.save()
         self.machines.outcomes = dict.fromkeys(names, "running")
         for name in changed:
-            origin = "adopted" if name in servers.names(cluster) else "created"
-            self.machines.outcomes[name] = "started" if name in self.stopped else origin
+            self.machines.outcomes[name] = self._outcome(cluster, name)
         if cluster.declaration.nodes:  # Plain machines need no certificates.
             docker_tls.ensure(cluster)
             consul_tls.ensure(cluster)
         counts = Counter(self.machines.outcomes.values()) + Counter(resized=len(self.resized))
         changes = ("created", "adopted", "started", "running", "resized")
         return ", ".join(f"{counts[name]} {name}" for name in changes if counts[name])
+
+    def _outcome(self, cluster: Cluster, name: str) -> str:
+        """Return what has happened to a machine that was not running before."""
+        if name in self.stopped:
+            return "started"
+        return "adopted" if name in servers.names(cluster) else "created"
 
 
 @dataclass(frozen=True, slots=True)
@@ -299,15 +307,18 @@ class SaveSettings(SetupStep):
         return "save the settings"
 
     def run(self, operation: Operation, /) -> Up:
-        cluster, old = operation.cluster, self.plan.old
+        cluster = operation.cluster
         cluster.project.store_variables(cluster.store)
         joined = self._joined_nodes(operation) if self.is_installed else ()
-        awaits_consul = (
-            bool(joined)
-            and cluster.has_consul
-            and (not (old and old.has_consul) or is_consul_unformed(operation.view))
-        )
+        awaits_consul = bool(joined) and self._lacks_consul(operation)
         return Up(cluster, self.machines.outcomes, joined, awaits_consul=awaits_consul)
+
+    def _lacks_consul(self, operation: Operation) -> bool:
+        """Return whether Consul is declared, but has yet to be formed or started."""
+        if not operation.cluster.has_consul:
+            return False
+        had_consul = self.plan.old is not None and self.plan.old.has_consul
+        return not had_consul or is_consul_unformed(operation.view)
 
     def _joined_nodes(self, operation: Operation) -> list[str]:
         """Return the nodes that are already in the swarm with their final role."""

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.up import inventory_plan
+from provision.cluster.commands.up import inventory_declaration, inventory_plan, inventory_warnings
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.servers import read_servers
 from provision.machines.driver import Endpoint
@@ -46,7 +46,7 @@ class Project:
 
     def warnings(self, *inventories: str, **options: Any) -> list[str]:
         store = ClusterStore(self.workspace, "lab")
-        return list(inventory_plan.warnings(*self._propose(store, inventories, options)))
+        return list(inventory_warnings.warnings(*self._propose(store, inventories, options)))
 
     def questions(self, *inventories: str, **options: Any) -> dict[str, str]:
         """Return the changes that need approval, by node."""
@@ -59,7 +59,7 @@ class Project:
         named = [*read_servers([str(self.folder / path) for path in inventories])]
         request = ClusterRequest(named=named + options.pop("named", []), **options)
         state = store.read()
-        declaration, request = inventory_plan.declare(store, state, request)
+        declaration, request = inventory_declaration.declare(store, state, request)
         cluster = Cluster.declared(store, state, declaration, "static", {})
         for node in declaration.machines:
             address, user = f"127.0.0.{node.index}", node.options.get("user", "root")
