@@ -1,4 +1,4 @@
-"""`up` decides from a snapshot of plain data. These tests have no nodes and no sessions."""
+"""`up` decides from a snapshot of plain data. These tests reach no node."""
 
 from __future__ import annotations
 
@@ -9,18 +9,22 @@ from typing import Any
 import pytest
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.up import observe
 from provision.cluster.commands.up.decide import decide
 from provision.cluster.commands.up.declare import DeclaredCluster
 from provision.cluster.commands.up.driver_choice import DriverChoice
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.snapshot import UpSnapshot
 from provision.cluster.commands.up.without_consul import ConsulAgents
+from provision.cluster.connections import login_choice
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.model.shape import Shape
+from provision.cluster.nodes import resize
 from provision.cluster.survey.model import NodeSurvey, Service, Survey
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint, Machine, MachineState
+from provision.transport.pool import SessionPool
 from tests.unit.cluster.static_cluster import static_cluster
 
 NODE = "lab-node-1"
@@ -147,3 +151,41 @@ def test_the_plan_says_what_a_lost_machine_has_lost_or_kept(
     survey = Survey({"other": NodeSurvey("other", services=(service,))})
     snapshot = replace(snapshot_of(present), survey=survey, machines=[], surviving_disks=disks)
     assert [effect.name for effect in decide(snapshot).plan.effects] == [expected]
+
+
+def test_the_snapshot_keeps_an_unreadable_answer_for_the_planner(
+    present: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    expected = snapshot_of(present, memory=1024, has_consul=False)
+    timeout, agents = MachineError("timeout"), ConsulAgents(active=[NODE])
+
+    def time_out(*arguments: Any) -> int:
+        raise timeout
+
+    monkeypatch.setattr(VmDriver, "check_resize", lambda *_: None)
+    monkeypatch.setattr(login_choice, "use_requested", lambda *_: None)
+    monkeypatch.setattr(resize, "used_memory", time_out)
+    monkeypatch.setattr(observe, "machines_of", lambda *_: expected.machines)
+    monkeypatch.setattr(observe, "look", lambda *_, **__: expected.survey)
+    monkeypatch.setattr(observe, "consul_agents", lambda *_: agents)
+    with SessionPool() as sessions:
+        snapshot = observe.observe_cluster(expected.declared, sessions)
+    assert snapshot == replace(
+        expected, used_memory={NODE: timeout}, consul_agents=agents, surviving_disks=set()
+    )
+
+
+def test_machines_that_do_not_fit_are_refused_before_the_survey(
+    present: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    expected = snapshot_of(present, memory=65536)
+
+    def refuse(*arguments: Any) -> None:
+        raise UsageError("the host is too small")
+
+    monkeypatch.setattr(VmDriver, "check_resize", refuse)
+    monkeypatch.setattr(login_choice, "use_requested", lambda *_: None)
+    monkeypatch.setattr(observe, "machines_of", lambda *_: expected.machines)
+    monkeypatch.setattr(observe, "look", lambda *_, **__: pytest.fail("the nodes were surveyed"))
+    with SessionPool() as sessions, pytest.raises(UsageError, match="too small"):
+        observe.observe_cluster(expected.declared, sessions)
