@@ -24,6 +24,7 @@ _RUNTIME = re.compile(
     r"|.*/(__pycache__|\.ansible|\.ansible_async|\.cache|\.npm)(/.*)?|.*/\.git/.*"
     r"|.*/\.(\w+_history|lesshst|sudo_as_admin_successful|viminfo|wget-hsts)|.*\.(log|pid|pyc)"
     r"|/etc/(\.pwd\.lock|\.updated|ld\.so\.cache|machine-id)|/var/\.updated|/\.dockerenv"
+    r"|/etc/docker/key\.json"  # the identity that Docker up to 20.10 creates at its first start
 )
 _IN_SECTIONS = re.compile(
     r"/etc/(passwd|group|g?shadow|sub[ug]id)-?|/etc/rc.\.d/[KS]\d\d.*"

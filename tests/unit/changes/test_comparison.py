@@ -81,6 +81,7 @@ def test_a_package_stands_for_its_files_but_not_for_what_a_task_does_to_them():
         ("/opt/app/__pycache__/a.pyc", RUNTIME),
         ("/opt/db/base", RUNTIME),
         ("/var/lib/chrony/drift", RUNTIME),
+        ("/etc/docker/key.json", RUNTIME),
         ("/opt/app/releases/1", PROJECT),
     ],
 )
