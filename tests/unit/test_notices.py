@@ -11,6 +11,7 @@ import yaml
 
 import provision
 import provision.cluster.up
+from provision.cluster.commands.drills.drill import Moment, Report
 from provision.grouping import with_others
 from provision.notices import Notice, Severity, as_notice, rewrite_line
 from provision.terminal import clean
@@ -67,3 +68,12 @@ def test_no_source_line_writes_or_parses_a_severity_as_text():
         if prefix.search(line)
     ]
     assert not found, "use Notice.warning, Notice.note or as_notice from provision.notices"
+
+
+def test_the_json_of_a_drill_has_the_notices_among_its_moments():
+    texts = ["killed", Notice.warning("may move"), f"  {Notice.note('use --ignore')}"]
+    report = Report("node", "lab", 1, [Moment(0, text) for text in texts], [], [])
+    assert report.document()["notices"] == [
+        {"severity": "warning", "message": "may move"},
+        {"severity": "note", "message": "use --ignore"},
+    ]

@@ -9,7 +9,6 @@ import pytest
 
 from provision.cli.app import run
 from provision.cli.context import Settings
-from provision.cluster.commands.drills.drill import Moment, Report
 from provision.notices import Notice
 from provision.report.ci_reports import junit_document
 from provision.report.command_output import CommandOutput
@@ -55,15 +54,6 @@ def test_the_record_has_the_warnings_of_the_command_line():
         common.record_in(record)
         common.warn("after")
     assert record.notices == ["warning: before", "warning: after"]
-
-
-def test_the_json_of_a_drill_has_the_notices_among_its_moments():
-    texts = ["killed", Notice.warning("may move"), f"  {Notice.note('use --ignore')}"]
-    report = Report("node", "lab", 1, [Moment(0, text) for text in texts], [], [])
-    assert report.document()["notices"] == [
-        {"severity": "warning", "message": "may move"},
-        {"severity": "note", "message": "use --ignore"},
-    ]
 
 
 def test_junit_has_each_warning_in_the_suite_of_its_play():
