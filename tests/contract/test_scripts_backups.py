@@ -42,7 +42,12 @@ def test_a_staging_folder_is_moved_away_every_night(shop, repository):
     assert [row["services"] for row in backups_in(shop, "offsite-2")] == [["shop_db"]]
 
 
-def test_a_backup_waits_for_a_repository_that_answers_late(shop, monkeypatch):
+def test_a_backup_waits_for_a_repository_that_answers_late(shop, monkeypatch, tmp_path):
+    slow = tmp_path / "slow" / "restic"
+    slow.parent.mkdir()
+    slow.write_text(f'#!/bin/sh\n[ "$1" != cat ] || sleep 1\nexec {shutil.which("restic")} "$@"\n')
+    slow.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{slow.parent}:{os.environ['PATH']}")
     monkeypatch.setattr(restic, "OPEN_NOTE", 0)
     assert "note: waiting up to 300 s for an answer" in shop.run("cluster backup")
 
