@@ -52,9 +52,11 @@ def test_deploy_finds_a_taken_port_and_a_missing_routing_mesh_before_it_creates_
 def test_the_documented_container_can_write_only_its_own_keys_in_consul(
     lab: CommandLine, tmp_path: Path
 ) -> None:
-    page = (Path(__file__).parents[4] / "docs" / "stacks.md").read_text()
-    section = page.partition("## Use Consul from a container")[2]
+    page = (Path(__file__).parents[4] / "docs" / "consul.md").read_text()
+    section = page.partition("## Use Consul in a container")[2]
     commands, compose = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)[:2]
+    # The guide describes both variations in its text: a token that writes, and the network `host`.
+    commands = commands.replace('"shop/" { policy = "read" }', '"shop/" { policy = "write" }')
     function = f'provision() {{ "$0" -m provision --cluster {lab.cluster} "$@"; }}'
     script = ["bash", "-eo", "pipefail", "-c", f"{function}\n{commands}", sys.executable]
     subprocess.run(script, cwd=lab.folder, stdin=subprocess.DEVNULL, check=True, timeout=120)
@@ -65,9 +67,14 @@ def test_the_documented_container_can_write_only_its_own_keys_in_consul(
         "| docker import - consul-client:1",
     )
     document = yaml.safe_load(compose)
-    greeter = document["services"]["greeter"]
+    document["networks"] = {"host": {"external": True}}
+    greeter = document["services"]["greeter"] = document["services"].pop("watcher")
     greeter["image"] = "consul-client:1"
-    greeter["deploy"]["placement"] = {"constraints": [f"node.hostname == {lab.node(1)}"]}
+    greeter["entrypoint"] = ["consul", "kv", "put", "shop/greeting", "changed"]
+    greeter["environment"]["CONSUL_HTTP_ADDR"] = "127.0.0.1:8500"
+    greeter["networks"] = ["host"]
+    placement = {"constraints": [f"node.hostname == {lab.node(1)}"]}
+    greeter["deploy"] = {"mode": "replicated-job", "placement": placement}
     document["services"]["other"] = {
         **greeter,
         "entrypoint": ["consul", "kv", "put", "other/greeting", "hello"],
@@ -80,7 +87,7 @@ def test_the_documented_container_can_write_only_its_own_keys_in_consul(
         lambda: all(word in lab.on(1, logs, check=False) for word in ("Success", "denied")),
         "Consul accepts one key and refuses the other",
     )
-    assert lab.run("consul", "kv", "get", "-recurse", "shop/").stdout == "shop/greeting:hello\n"
+    assert lab.run("consul", "kv", "get", "-recurse", "shop/").stdout == "shop/greeting:changed\n"
     lab.run("consul", "kv", "get", "other/greeting", expect=1)
     lab.on(1, "docker stack rm shop && docker secret rm shop_consul_token")
 
