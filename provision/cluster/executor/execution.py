@@ -99,6 +99,7 @@ def execute(
                     approval.require(step, step.effects())
         result = None
         for execution in executions:
+            execution.mark_nodes()
             if prepare:
                 prepare(execution.cluster)
             with execution.phases:
@@ -168,7 +169,9 @@ class Execution:
         self.steps: Sequence[Step[Any]] = ()
         self.phases = Phases()
         self._progress, self._notes = progress, set[tuple[str, str]]()
-        self._is_planning, self._is_owner, self.observed_at = False, False, 0.0
+        self.observed_at = 0.0
+        self._is_planning = False
+        self._marks: Survey | None = None  # None until a plan has checked the owner.
         lock = ClusterLock(self._managers, partial(self.progress, ""))
         self.lock: ClusterLock = self._outer.lock if self._outer else lock
 
@@ -250,7 +253,9 @@ class Execution:
         """Observe and plan afresh, and refuse steps that this workspace or project may not run."""
         for name in ("cluster", "context", "stopped", "survey"):
             vars(self).pop(name, None)
-        self._is_planning, self._is_owner, self.observed_at = True, False, time.monotonic()
+        self._is_planning = True
+        self._marks = None
+        self.observed_at = time.monotonic()
         try:
             self.steps = self.phases.flatten(planner(self))
         finally:
@@ -286,6 +291,11 @@ class Execution:
                 return
         self.plan(planner)
 
+    def mark_nodes(self) -> None:
+        """Mark the nodes as this workspace's before they change, if the plan reaches them."""
+        if self._marks is not None:
+            ownership.mark_own_nodes(self.cluster, self.sessions, self._marks)
+
     def run(self, step: Step[Any], approval: Approval) -> Any:
         """Run a step under the lock, unless it would now delete something that is not approved."""
         context = self.context_of(step)
@@ -307,23 +317,23 @@ class Execution:
         return Managers(view, {node.name for node in nodes}, self.sessions.has_reached)
 
     def _require_owner(self, *, complete: bool = False) -> None:
-        if not self._is_owner:
+        if self._marks is None:
             self.cluster.require_nodes()
             if self._outer is None:
                 unfinished.refuse_half_rebuilt(self.store)
             if complete:
                 self.cluster.require_machines()
-            ownership.require_owner(self.cluster, self.sessions, check=self.check)
-            self._is_owner = True
+            self._marks = ownership.survey_own_nodes(self.cluster, self.sessions)
 
     def _settle(self, *, asks_nodes: bool) -> bool:
         """Finish the work that can be finished, name the rest, and return whether there was any."""
-        if self._outer or not self._is_owner:
+        if self._outer or self._marks is None:
             return False
         operation, is_changed = self.operation_on(self.cluster, Operation), False
         for work in unfinished.read(self.store, operation.view if asks_nodes else None):
             if work.finish and not self.check:
                 self.lock.acquire()
+                self.mark_nodes()
                 work.finish(operation)
                 is_changed = True
             else:

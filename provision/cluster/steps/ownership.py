@@ -40,15 +40,30 @@ def require_owner(cluster: Cluster, sessions: Sessions, *, check: bool = False) 
         check: do not write marks.
 
     Raises:
+        UsageError: as for ``survey_own_nodes``. Nothing was changed.
+    """
+    survey = survey_own_nodes(cluster, sessions)
+    if not check:
+        mark_own_nodes(cluster, sessions, survey)
+
+
+def survey_own_nodes(cluster: Cluster, sessions: Sessions) -> Survey:
+    """Return the marks of a cluster that this workspace may change. This changes nothing.
+
+    Raises:
         UsageError: a node belongs to another cluster, the cluster has a new home, or its secrets
-            are lost. Nothing was changed.
+            are lost.
     """
     owner.refuse_lost_secrets(cluster)
     survey = look(cluster, sessions, parts=["owner"])
     owner.refuse(cluster, survey)
-    if not check:
-        # A full disk must not block the command that repairs it.
-        write_marks(cluster, sessions, survey, _marks(cluster, survey))
+    return survey
+
+
+def mark_own_nodes(cluster: Cluster, sessions: Sessions, survey: Survey) -> None:
+    """Write the missing and outdated marks among those that ``survey_own_nodes`` has returned."""
+    # Failures are ignored, because a full disk must not block the command that repairs it.
+    write_marks(cluster, sessions, survey, _marks(cluster, survey))
 
 
 def require_adoptable(cluster: Cluster, needed: Collection[str] = ()) -> dict[str, Endpoint]:

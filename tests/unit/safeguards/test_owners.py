@@ -43,6 +43,15 @@ def test_a_node_of_another_cluster_stops_every_change(lab):
         ownership.require_adoptable(Cluster.open(lab.store.root, "lab"))
 
 
+def test_a_node_gets_its_missing_mark_only_after_the_approval(lab):
+    lab[2].write(MARK[1:], "")
+    lab.run("node drain 3 --check")
+    lab.refuse("node rm 3", "nothing was changed")
+    assert not lab[2].read(MARK[1:])
+    lab.run("node label 1 disk=ssd")
+    assert mark(lab[2])["cluster"] == "lab"
+
+
 def test_a_workspace_that_was_replaced_changes_nothing_until_it_takes_over(lab):
     lab.run("snapshot save first")
     mark(lab[2], taken_over=10**20)
