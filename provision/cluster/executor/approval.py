@@ -42,8 +42,7 @@ def dry_run(
     """Show steps in place of running them, and return the result of ``describe``.
 
     Parameters:
-        consent: that of the command's own options.
-        lists_steps: as for ``execute``.
+        consent, lists_steps: as for ``execute``.
 
     Raises:
         UsageError: the command would refuse the steps without asking.
@@ -53,7 +52,8 @@ def dry_run(
     result = describe(steps, context_of, show)
     if caller.reports_dry_run:
         return result
-    if consent and consent.yes:  # The command would not ask, so its refusal is certain.
+    consent = consent or caller.consent
+    if consent.yes:  # The command would not ask, so its refusal is certain.
         Approval(steps, replace(consent, show=lambda line: None, show_effect=None))
     raise DryRunFinished
 

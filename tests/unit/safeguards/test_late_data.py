@@ -51,6 +51,7 @@ def test_yes_does_not_replace_delete_volumes(lab, terminal, monkeypatch, line, h
     lab.create_service("plain", "")
     if has_terminal:
         terminal("n")
+    lab.refuse(f"{line} --yes --check", "add --delete-volumes")
     lab.refuse(f"{line} --yes", "add --delete-volumes")
     lab.run(f"{line} --yes --delete-volumes")
 
