@@ -180,9 +180,10 @@ def _run_with_ssh(
             f"{connection.where}: the connection broke: {last_lines(errors) or 'it was closed'}",
             host=target.name,
         )
-    is_refused = status and elevation and elevation.has_answered and not elevation.has_started
-    if is_refused and re.search(WRONG_PASSWORD, errors):
-        raise _refused(elevation, "incorrect password", target)
+    if status and elevation:
+        is_password_refused = elevation.has_answered and not elevation.has_started
+        if is_password_refused and re.search(WRONG_PASSWORD, errors):
+            raise _refused(elevation, "incorrect password", target)
     return status, stdout.decode("utf-8", "replace"), errors
 
 

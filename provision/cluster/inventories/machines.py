@@ -160,10 +160,11 @@ def _require_manager(
 ) -> None:
     """Raise UsageError if a limit selects workers for a rehearsal that would have no manager."""
     managers = inventory.groups_map().get(names.MANAGERS, ())
-    selects_manager = not nodes.isdisjoint(managers)
+    if not limit or not managers:
+        return
+    selects_only_workers = bool(nodes) and nodes.isdisjoint(managers)
     has_manager = any(machine.is_manager for machine in known.values())
-    selects_only_workers = nodes and not selects_manager
-    if limit and managers and selects_only_workers and not has_manager:
+    if selects_only_workers and not has_manager:
         raise UsageError(
             f"--limit {limit} selects workers, but no manager for their swarm",
             at=Location(inventory.sources[0]),

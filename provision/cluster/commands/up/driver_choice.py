@@ -108,8 +108,8 @@ def _new_driver(
         )
     if requested:
         return DriverChoice(requested)
-    if not declaration.created_by_up and (first := declaration.nodes[0].driver):
-        return DriverChoice(first)
+    if not declaration.created_by_up and declaration.nodes[0].driver:
+        return DriverChoice(declaration.nodes[0].driver)
     specs = [node.spec() for node in declaration.created_by_up]
     name, reason = choose_driver(specs, declaration.subnet, options)
     return DriverChoice(name, reason)

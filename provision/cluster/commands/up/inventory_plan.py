@@ -142,8 +142,11 @@ def changes(present: Cluster | None, cluster: Cluster) -> Iterator[Change]:
             gained = _gained(old, new, new_settings - old_settings, switched, is_listed=is_listed)
             if gained:
                 yield Change(APPLY, new.name, f"new from the inventory: {', '.join(gained)}")
-        elif texts := [*flips, *_new_availability(before, after, new.name, hosts)]:
-            yield Change(APPLY, new.name, f"as the inventory says: {', '.join(texts)}")
+        else:
+            availability = _new_availability(before, after, new.name, hosts)
+            edits = ", ".join([*flips, *availability])
+            if edits:
+                yield Change(APPLY, new.name, f"as the inventory says: {edits}")
 
         has_left = bool(old.inventory) and not is_listed
         has_other_inventory = old.inventory != new.inventory

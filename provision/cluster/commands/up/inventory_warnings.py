@@ -39,14 +39,16 @@ def _other_hosts(declaration: Declaration, path: str, inventory: Inventory) -> I
         return
     members = {host.name for host in roles.members(inventory)}
     others = [str(name) for name in inventory.hosts if name not in declaration.names]
-    if outside := [name for name in others if name not in members]:
+    outside = [name for name in others if name not in members]
+    if outside:
         yield (
             f"ignoring {grouping.names(outside)}, because only the hosts in {names.MANAGERS} and "
             f"{names.WORKERS} become nodes"
         )
     if declaration.inventory_machines:  # The plan has a change for each other difference.
         return
-    if pending := [name for name in others if name in members]:
+    pending = [name for name in others if name in members]
+    if pending:
         yield (
             f"the inventory has hosts that are not in the cluster: {grouping.names(pending)}; run "
             f"`provision up {path}` to adopt them"

@@ -162,7 +162,8 @@ def _lost_settings(present: Cluster, cluster: Cluster) -> Iterator[str]:
     nodes_by_settings: dict[str, list[str]] = {}
     for node in cluster.declaration.nodes:
         lost = set(earlier.get(node.name, ())) - set(node.inventory_variables)
-        if settings := ", ".join(sorted(filter(names.is_setting, lost))):
+        settings = ", ".join(sorted(filter(names.is_setting, lost)))
+        if settings:
             nodes_by_settings.setdefault(settings, []).append(node.name)
     for settings, nodes in nodes_by_settings.items():
         yield f"the inventory no longer sets {settings} for {grouping.names(nodes)}"
