@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import functools
 import re
-import sys
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from provision.notices import Notice, as_notice
+from provision.notices import Notice, announce, as_notice
 
 _Callable = TypeVar("_Callable", bound=Callable[..., Any])
 
@@ -22,8 +21,7 @@ def warn(old: str, new: str) -> None:
     """
     if old not in _reported:
         _reported.add(old)
-        warning = Notice.warning(f"`{old}` is deprecated; use `{new}`")
-        sys.stderr.write(f"{warning}\n")
+        announce(Notice.warning(f"`{old}` is deprecated; use `{new}`"))
 
 
 def is_deprecation(line: str) -> bool:

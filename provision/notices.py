@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+import sys
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from enum import StrEnum
 from typing import Self
 
@@ -70,6 +73,28 @@ class Notice(str):
     def about(self, machine: str) -> Notice:
         """Return the notice with a machine's name before its message, unless that name is ""."""
         return Notice(self.severity, f"{machine}: {self.message}") if machine else self
+
+
+_keeper: ContextVar[Callable[[Notice], None] | None] = ContextVar("keeper", default=None)
+
+
+@contextmanager
+def kept_by(keep: Callable[[Notice], None]) -> Iterator[None]:
+    """Pass the notices that this thread announces to a function too, until the block ends."""
+    token = _keeper.set(keep)
+    try:
+        yield
+    finally:
+        _keeper.reset(token)
+
+
+def announce(line: str) -> None:
+    """Print a line on stderr, for code that has no output. A notice also reaches the reports."""
+    keep = _keeper.get()
+    notice = as_notice(line)
+    if keep and notice:
+        keep(notice)
+    sys.stderr.write(f"{line}\n")
 
 
 def as_notice(line: str) -> Notice | None:

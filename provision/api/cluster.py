@@ -21,7 +21,7 @@ from provision.cluster.executor.other_project import Named
 from provision.cluster.project.workspace import select_cluster, selected_cluster
 from provision.errors import Location, UsageError
 from provision.machines.store import ClusterStore
-from provision.notices import Notice, Severity
+from provision.notices import Notice, Severity, kept_by
 from provision.report.command_output import CommandOutput
 
 if TYPE_CHECKING:
@@ -201,7 +201,8 @@ class Cluster:
         """Yield an output that shows nothing, and keep its notices even if the block fails."""
         output = CommandOutput()
         try:
-            yield output
+            with kept_by(output.keep):
+                yield output
         finally:
             self._notices += output.notices
 

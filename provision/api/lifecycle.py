@@ -22,6 +22,7 @@ from provision.errors import UsageError
 from provision.machines.driver import ClusterSpec
 from provision.machines.registry import get_driver
 from provision.machines.store import ClusterStore
+from provision.notices import kept_by
 from provision.report.command_output import CommandOutput
 
 
@@ -150,15 +151,16 @@ def _create(
     try:
         options = project.driver_options
         driver = arguments.text("driver", driver) if driver else None
-        up(
-            store.root,
-            store.name,
-            request,
-            driver=driver,
-            driver_options=options,
-            project=project,
-            output=output,
-        )
+        with kept_by(output.keep):
+            up(
+                store.root,
+                store.name,
+                request,
+                driver=driver,
+                driver_options=options,
+                project=project,
+                output=output,
+            )
     except BaseException:
         with suppress(UsageError), store.lock():
             if not store.state_file.exists():  # Nothing was created, so the name is free again.

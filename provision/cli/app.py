@@ -23,6 +23,7 @@ from provision.cli.help_sections import write_options
 from provision.cli.interrupts import deliver_reliably
 from provision.cluster.inventories import passwords
 from provision.errors import EXIT_ABORTED, ProvisionError, did_you_mean
+from provision.notices import kept_by
 from provision.terminal import clean
 from provision.transport import lazy_invoke
 
@@ -190,9 +191,10 @@ def run(arguments: list[str]) -> int:
     """Run a command line, and return its exit code."""
     options = Settings()
     try:
-        result: Any = cli.main(
-            args=arguments, prog_name="provision", standalone_mode=False, obj=options
-        )
+        with kept_by(options.keep):
+            result: Any = cli.main(
+                args=arguments, prog_name="provision", standalone_mode=False, obj=options
+            )
         return result if isinstance(result, int) else 0
     except (click.exceptions.Abort, KeyboardInterrupt) as abort:
         # click turns Ctrl-C into an Abort.

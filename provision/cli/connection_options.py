@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from provision.cli.context import Settings
 from provision.cli.password_options import without_duplicates
 from provision.errors import UsageError
-from provision.notices import Notice
 
 if TYPE_CHECKING:
     from provision.transport.dask.scheduler import Scheduler
@@ -148,7 +148,7 @@ def scheduler_from(
     return Scheduler(address, ca, cert, key)
 
 
-def remote_sessions(scheduler: Scheduler) -> DaskSessions:
+def remote_sessions(scheduler: Scheduler, common: Settings | None = None) -> DaskSessions:
     """Return sessions that connect to hosts from the workers of a Dask cluster.
 
     Raises:
@@ -156,7 +156,4 @@ def remote_sessions(scheduler: Scheduler) -> DaskSessions:
     """
     from provision.transport.dask.scheduler import dask_sessions
 
-    def warn(text: str) -> None:
-        click.secho(Notice.warning(text), fg="yellow", err=True)
-
-    return dask_sessions(scheduler, warn)
+    return dask_sessions(scheduler, (common or Settings()).show_warning)

@@ -123,7 +123,7 @@ class Settings:
         file = read_project_file(Path.cwd())
         for warning in file.warnings:
             notice = Notice.warning(clean(warning))
-            self._keep(notice)
+            self.keep(notice)
             click.echo(notice, err=True)
         return file
 
@@ -151,16 +151,21 @@ class Settings:
         """Print a warning once. Shell completion prints none."""
         if text not in self._warnings and click.get_current_context(silent=True):
             self._warnings.add(text)
-            notice = Notice.warning(clean(text))
-            self._keep(notice)
-            click.secho(notice, fg="yellow", err=True)
+            self.show_warning(text)
+
+    def show_warning(self, text: str) -> None:
+        """Print a warning, and keep it for the report. Any thread may call this."""
+        notice = Notice.warning(clean(text))
+        self.keep(notice)
+        click.secho(notice, fg="yellow", err=True)
 
     def record_in(self, record: CommandRecord) -> None:
         """Record the command for a report, beginning with the warnings that it has printed."""
         self.record = record
         record.notices += self._notices
 
-    def _keep(self, notice: Notice) -> None:
+    def keep(self, notice: Notice) -> None:
+        """Keep a notice for the report, which may begin later."""
         self._notices.append(notice)
         if self.record:
             self.record.notices.append(notice)

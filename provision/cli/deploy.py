@@ -22,7 +22,6 @@ from provision.cli.operation import (
 )
 from provision.cli.output import progress, steps
 from provision.errors import UsageError
-from provision.notices import Notice
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
@@ -203,8 +202,8 @@ def stack(
 
 
 def _warn(warning: str) -> None:
-    warning = settings(click.get_current_context()).with_cluster(warning)
-    click.secho(Notice.warning(warning), fg="yellow", err=True)
+    common = settings(click.get_current_context())
+    common.show_warning(common.with_cluster(warning))
 
 
 @command.command("example")

@@ -242,7 +242,7 @@ def command(
             loaded_playbooks = reader.playbooks_while_connecting(inventory, options, sessions)
         else:
             loaded_playbooks = reader.playbooks()
-            sessions = stack.enter_context(remote_sessions(dask_cluster))
+            sessions = stack.enter_context(remote_sessions(dask_cluster, common))
         if needs_clusters_roles(whole, inventory, loaded_playbooks):
             inventory = reader.inventory(sources, WholeInventory(as_written=False))
         stack.enter_context(guarded(inventory, loaded_playbooks))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import chdir, contextmanager
 from dataclasses import dataclass
@@ -12,6 +11,7 @@ from typing import Any, Protocol
 
 from provision.cluster.cluster import Cluster
 from provision.machines.store import ClusterStore
+from provision.notices import announce
 from provision.report.record import CommandRecord
 from provision.terminal import clean
 from provision.testing.verdict import PlaybookRun
@@ -103,4 +103,4 @@ def environment(folder: Path, variables: Mapping[str, str]) -> Iterator[None]:
 
 def show(line: str) -> None:
     """Print a note or a warning."""
-    sys.stderr.write(f"{clean(line)}\n")
+    announce(clean(line))

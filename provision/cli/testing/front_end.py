@@ -26,7 +26,7 @@ from provision.inventory.vault import Vault
 from provision.machines.places import PENDING_HANDLERS_FILE, cluster_folder
 from provision.machines.releases import release
 from provision.machines.store import ClusterStore
-from provision.notices import Notice
+from provision.notices import Notice, announce
 from provision.processes import folder_for_sockets
 from provision.terminal import clean
 from provision.testing import checkout, discovery, stages
@@ -205,7 +205,7 @@ def _find_tests(
 
 def _show_notes(notes: Sequence[str]) -> None:
     for note in notes:
-        click.echo(clean(Notice.note(note)), err=True)
+        announce(clean(Notice.note(note)))
 
 
 @contextmanager

@@ -6,7 +6,6 @@ import os
 import secrets
 import shlex
 import signal
-import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
@@ -23,7 +22,7 @@ from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.errors import MachineError, ProvisionError
 from provision.machines.filelock import file_lock
 from provision.machines.store import ClusterStore
-from provision.notices import Notice
+from provision.notices import Notice, announce
 from provision.terminal import clean
 
 _OTHER_SERVERS = ("consul_statsd_address", "docker_cluster_store", *ADDRESS_VARIABLES)
@@ -109,12 +108,11 @@ def _remove_abandoned(workspace: Path, kind: str) -> None:
             is_abandoned = os.path.sameopenfile(seen.fileno(), locked)
             try:
                 if is_abandoned and store.directory.exists():
-                    note = Notice.note(f"removing cluster {store.name} of a killed {kind}")
-                    sys.stderr.write(f"{note}\n")
+                    announce(Notice.note(f"removing cluster {store.name} of a killed {kind}"))
                     _remove(store)
                 end_lease(store)
             except MachineError as error:
-                sys.stderr.write(clean(Notice.warning(f"{error.message}; {error.hint}")) + "\n")
+                announce(clean(Notice.warning(f"{error.message}; {error.hint}")))
 
 
 @contextmanager

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -12,7 +11,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import logins
 from provision.errors import LoginRefused, ProvisionError, TaskFailed, UsageError
 from provision.machines.store import ClusterStore
-from provision.notices import Notice
+from provision.notices import Notice, announce
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
 from provision.transport.session import Sessions
@@ -75,7 +74,7 @@ def use_working(
             )
             if user != "root":
                 note += "; playbooks need `become` to run as root"
-            sys.stderr.write(f"{note}\n")
+            announce(note)
         _use(cluster, changed, user)
     return list(users)
 

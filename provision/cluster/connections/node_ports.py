@@ -8,7 +8,6 @@ from __future__ import annotations
 import atexit
 import ipaddress
 import socket
-import sys
 import threading
 from contextlib import ExitStack
 
@@ -21,7 +20,7 @@ from provision.cluster.credentials import consul_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.errors import MachineError, Unreachable
 from provision.machines.driver import ENGINE_PORT
-from provision.notices import Notice
+from provision.notices import Notice, announce
 
 Address = tuple[str, int]
 
@@ -93,8 +92,7 @@ def to_print(cluster: Cluster, node: str, port: int) -> Address:
             or needs_tunnel
         ):
             raise
-        warning = Notice.warning(f"{node} does not answer at this address: {error.message}")
-        sys.stderr.write(f"{warning}\n")
+        announce(Notice.warning(f"{node} does not answer at this address: {error.message}"))
         return cluster.endpoints[node].at(port)
 
 

@@ -7,6 +7,7 @@ import pytest
 
 from provision import api
 from provision.machines.driver import Endpoint
+from provision.notices import announce
 from tests.unit.cluster.static_cluster import static_cluster
 
 
@@ -37,20 +38,22 @@ def test_a_play_that_never_starts_raises_its_own_error(cluster, tmp_path):
 def test_the_notices_of_a_failed_bootstrap_are_kept(cluster, monkeypatch):
     def bootstrap(*arguments, output):
         output.progress("lab-node-1", api.Notice.warning("slow disk"))
+        announce(api.Notice.note("other user"))
         raise TimeoutError
 
     monkeypatch.setattr("provision.api.cluster.bootstrap", bootstrap)
     with pytest.raises(TimeoutError):
         cluster.bootstrap()
-    assert [notice.message for notice in cluster.notices] == ["lab-node-1: slow disk"]
+    assert [notice.message for notice in cluster.notices] == ["lab-node-1: slow disk", "other user"]
 
 
 def test_the_notices_of_the_creation_are_kept(cluster, monkeypatch):
     def up(*arguments, output, **options):
         output.progress("", api.Notice.note("emulated"))
+        announce(api.Notice.warning("old name"))
 
     monkeypatch.setattr("provision.api.lifecycle.up", up)
-    assert api.create_cluster("new").notices == ["note: emulated"]
+    assert api.create_cluster("new").notices == ["note: emulated", "warning: old name"]
 
 
 def test_the_notices_of_the_checks_are_kept(cluster, monkeypatch):

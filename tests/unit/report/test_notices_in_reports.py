@@ -9,7 +9,7 @@ import pytest
 
 from provision.cli.app import run
 from provision.cli.context import Settings
-from provision.notices import Notice
+from provision.notices import Notice, announce
 from provision.report.ci_reports import junit_document
 from provision.report.command_output import CommandOutput
 from provision.report.html_page import page
@@ -54,6 +54,18 @@ def test_the_record_has_the_warnings_of_the_command_line():
         common.record_in(record)
         common.warn("after")
     assert record.notices == ["warning: before", "warning: after"]
+
+
+def test_the_page_has_a_notice_that_was_printed_without_an_output(tmp_path, monkeypatch, capsys):
+    def use_requirements(*arguments):
+        announce(Notice.note("installing"))
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("provision.cli.play._use_requirements", use_requirements)
+    (tmp_path / "site.yml").write_text("- {hosts: localhost, gather_facts: false}")
+    assert run(["play", "site.yml", "-i", "localhost,", "--html", "run.html"]) == 0
+    assert "note: installing\n" in capsys.readouterr().err
+    assert section((tmp_path / "run.html").read_text(), "notes") == ["installing"]
 
 
 def test_junit_has_each_warning_in_the_suite_of_its_play():

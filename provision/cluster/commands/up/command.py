@@ -62,4 +62,4 @@ def up(
         output=output,
         durations=seconds.update,
     )
-    return replace(result, seconds=seconds)
+    return replace(result, seconds=seconds, notices=tuple(output.notices))

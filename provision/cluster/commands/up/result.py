@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import old_arguments
+from provision.notices import Notice
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,6 +19,7 @@ class Up(old_arguments.OldResult):
         joined: names of the nodes that are already in the swarm with their declared role.
         seconds: the duration of each phase.
         awaits_consul: whether the swarm exists, but Consul has yet to be formed or started.
+        notices: the warnings and notes that its output has shown.
     """
 
     cluster: Cluster
@@ -25,3 +27,4 @@ class Up(old_arguments.OldResult):
     joined: Sequence[str]
     seconds: Mapping[str, float] = field(default_factory=dict)
     awaits_consul: bool = False
+    notices: Sequence[Notice] = field(default=(), repr=False, compare=False)
