@@ -6,10 +6,12 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from provision.inventory.vault import Vault
+from provision.runner.actions.action_plugin import _temporary_folder
 from tests.compat import ansible_venv
 
 TASKS = """
@@ -260,3 +262,19 @@ def test_an_action_plugin_of_another_user_keeps_no_files_in_the_home_of_the_logi
     task = f"[{{scratch: {{}}, become: true, become_user: nobody, become_exe: {sudo}}}]"
     process = play(tmp_path, task, "-i", "web1,", "-v")
     assert '"folder": "/var/tmp/ansible-tmp-' in process.stdout, process.stdout + process.stderr
+
+
+@pytest.mark.parametrize(
+    ("configured", "user", "folder"),
+    [
+        (None, None, None),
+        (None, "deploy", None),
+        (None, "root", "~root/.ansible/tmp"),
+        ("~deploy/tmp", "root", "~root/tmp"),
+        ("/srv/tmp", "root", "/srv/tmp"),
+        ("~/tmp", "nobody", "/var/tmp"),
+    ],
+)
+def test_only_the_login_creates_the_folder_of_a_plugin_in_its_home(configured, user, folder):
+    settings = SimpleNamespace(remote_user="deploy", become_user=user)
+    assert _temporary_folder(configured, settings) == folder

@@ -228,11 +228,7 @@ def _connection(context: TaskContext, play_context: Any) -> Any:
     # Plugins such as community.general.shutdown check this before they stop the controller.
     if play_context.connection == "local":
         connection.transport = "local"
-    folder = context.remote_tmp
-    is_unprivileged = play_context.become_user not in (None, "root", play_context.remote_user)
-    if is_unprivileged and str(folder or "~").startswith("~"):
-        # This user cannot write to the login's home.
-        folder = "/var/tmp"  # nosec B108
+    folder = _temporary_folder(context.remote_tmp, play_context)
     folders = {"remote_tmp": folder, "async_dir": context.job_directory}
     connection._shell.set_options(direct={k: str(path) for k, path in folders.items() if path})
     # Hide the output of commands. Plugins decide which commands check mode skips.
@@ -247,6 +243,22 @@ def _connection(context: TaskContext, play_context: Any) -> Any:
         "pipelining": True,
     }
     return connection
+
+
+def _temporary_folder(configured: str | None, play_context: Any) -> str | None:
+    """Return the node's folder for a plugin's files, or None for ansible-core's default.
+
+    ansible-core takes `~` for the login's home, but here the task's user creates the folder. Other
+    users cannot write there, and a folder of root's would make the login's later tasks fail.
+    """
+    folder = configured or "~/.ansible/tmp"
+    is_login = play_context.become_user in (None, play_context.remote_user)
+    if is_login or not folder.startswith("~"):
+        return configured
+    if play_context.become_user != "root":
+        return "/var/tmp"  # nosec B108
+    _, _, below_home = folder.partition("/")
+    return f"~root/{below_home}"
 
 
 def _text(value: str | bytes) -> str:
