@@ -194,6 +194,7 @@ def test_each_installed_callback_plugin_is_run_or_listed(runner: Runner) -> None
 
 
 @pytest.mark.long
+@pytest.mark.timeout(1200)  # It runs both tools for each plugin.
 def test_each_plugin_that_replaces_the_output_prints_the_same(runner: Runner) -> None:
     outputs: dict[str, dict[str, list[str]]] = {tool: {} for tool in TOOLS}
     for name, file in runner.plugins("callback").items():
