@@ -60,7 +60,7 @@ _IN_DIRECTORY = ("/bin/sh", "-c", 'cd -- "$1" && shift && exec "$@"', "sudo_chdi
 _REFUSALS = {
     r"sudo_chdir: .*\bcd: ": Refusal(
         "the login user cannot change to the folder in ansible_sudo_chdir",
-        "create the folder first, or correct ansible_sudo_chdir",
+        "create the folder, let the login user enter it, or correct ansible_sudo_chdir",
     ),
     r"sudo: (?:command )?not found|sudo: No such file|No such file.*sudo": Refusal(
         "sudo is not installed on the node",

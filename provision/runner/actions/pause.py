@@ -138,7 +138,11 @@ ACTION = Action(
         name="pause",
         summary="Wait for some time, or until the user continues.",
         params=(
-            Param("seconds", "Seconds to wait. Ctrl-C and then C ends the wait.", type="float"),
+            Param(
+                "seconds",
+                "Seconds to wait. After Ctrl-C, C ends the wait and A the run.",
+                type="float",
+            ),
             Param("minutes", "Minutes to wait.", type="float"),
             Param("prompt", "Text of the prompt."),
             Param("echo", "Show the input.", type="bool", default=True),
