@@ -132,8 +132,9 @@ class RootGroup(LazyGroup):
     package="provision.cli",
     table=COMMANDS,
     unlisted=HIDDEN_COMMANDS,
-    epilog="`backup`, `restore` and `logs` are short for `cluster backup`, `cluster restore` and "
-    "`docker service logs`. `ls` and `list` are interchangeable, as are `rm` and `remove`.",
+    epilog="You can shorten `provision cluster backup` to `provision backup`, `provision cluster "
+    "restore` to `provision restore`, and `provision docker service logs` to `provision logs`. "
+    "`ls` and `list` are interchangeable, as are `rm` and `remove`.",
     context_settings={"help_option_names": ["-h", "--help"]},
 )
 @click.version_option(__version__, "-V", "--version", prog_name="provision")

@@ -69,8 +69,8 @@ def command(
     \b
       both    Consul and the swarm. This is the default.
       consul  Only Consul.
-      swarm   The swarm. On a new cluster, this forms Consul too. Later, it
-              starts Consul on new nodes, but restarts no running agent.
+      swarm   The swarm. Choose this if running Consul agents must not restart.
+              It still starts Consul on a new cluster and on new nodes.
 
     A cluster that was created with --no-consul gets only a swarm.
 

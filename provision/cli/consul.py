@@ -202,7 +202,7 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     """Replace Consul's state with a snapshot.
 
     The command shows when and where the snapshot was taken, and saves the current state in the
-    cluster's directory before it replaces it. FILE can come from another cluster. In that case,
+    cluster's state folder before it replaces it. FILE can come from another cluster. In that case,
     this cluster's ACL tokens are added to the restored state, so they keep working.
     """
     from provision.cluster.commands import consul

@@ -55,9 +55,15 @@ _BACKUP_HEADINGS = {
     "--dump-timeout",
     type=click.IntRange(min=1),
     metavar="SECONDS",
-    help="End a dump that takes longer, and save the rest. [default: no limit]",
+    help="Time limit for each dump command. If one takes longer, it is stopped, and everything "
+    "else is still saved. [default: no limit]",
 )
-@click.option("--init", is_flag=True, help="Create the repository even if its disk is not mounted.")
+@click.option(
+    "--init",
+    is_flag=True,
+    help="Start a new, empty repository if the disk with the earlier backups is not mounted. "
+    "Without this option, the backup fails in that case.",
+)
 @common_options
 @click.pass_context
 @gated
@@ -87,8 +93,11 @@ def backup(
     and folders of your services, and the images that no public registry has. --check also says why
     a mount or an image is left out.
 
-    No service restarts. At the end of its copy, a service is paused while the files that have
-    changed are copied again.
+    No service restarts. The command copies a service's files while the service runs. It then pauses
+    the service, and copies the files that have changed meanwhile.
+
+    To save a database dump too, put the dump command in the service's label `provision.dump`. The
+    backup runs that command in the service's container, and saves its output.
 
     Old backups are deleted only if you use a --keep option, and only those of this cluster. The
     last backup of a volume or folder that still exists is never deleted.

@@ -105,8 +105,9 @@ _STACK_HEADINGS = {
     type=click.Choice(["auto", "always", "changed", "never"]),
     default="auto",
     show_default=True,
-    help="When to pin images to the digest in their registry. auto does so whenever a service "
-    "gets new tasks anyway.",
+    help="When to pin a service to the digest that its tag has in the registry. auto: when the "
+    "deployment creates or replaces its tasks. always: at every deployment. changed: when its "
+    "image has a new name or tag. never: use the tag without a digest.",
 )
 @click.option(
     "--with-registry-auth", is_flag=True, help="Send your registry credentials to the nodes."
@@ -152,11 +153,12 @@ def stack(
     else from .env or --env-file.
 
     By default, each service is pinned to the exact image that you deploy. It keeps that image until
-    the next deployment, even if the tag changes.
+    a deployment replaces its tasks, even if the tag moves to a newer image.
 
     A service stays on the node that has its volumes and folders, unless it has the label
     `provision.data: disposable`. If you rename a service, the old one stops before the new one
-    starts. The command tells you about data that is left behind.
+    starts. If you rename a volume, the service starts with an empty one. The command warns you,
+    and the old volume stays on its node.
 
     The exit code is 2 if tasks cannot start, an update fails or is rolled back, or a published port
     does not accept connections. Run the command again to continue paused updates and repeat failed

@@ -61,7 +61,8 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     Use this when too many managers are permanently lost. Refuses while there is a quorum.
 
     Services, networks, configs, secrets, and workers are kept. The previous state is saved in the
-    cluster's directory. Other remaining managers leave, and join again with `provision bootstrap`.
+    cluster's state folder. Other remaining managers leave, and join again with `provision
+    bootstrap`.
     """
     from provision.cluster.commands import recover
 

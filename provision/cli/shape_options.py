@@ -38,13 +38,15 @@ MEMORY = _Size("size", sizes.memory_mib)
 DISK = _Size("size", sizes.disk_gib)
 
 IMAGE_HELP = (
-    "Container image, or for VMs: a release, a box's name, or the URL or path of a box or "
-    "cloud image, optionally followed by #sha256=HEX or #sha512=HEX."
+    "Image of new machines. Containers take a Docker image. VMs take a release, a Vagrant box's "
+    "name, or the URL or path of a box or cloud image. To verify such a file, append #sha256=HEX "
+    "or #sha512=HEX."
 )
 
 AUTOLOCK_HELP = (
-    "Require the swarm's key when a manager restarts. Warning: with autolock, a swarm cannot be "
-    "recovered after a loss of quorum, and its backups cannot be restored. [default: unchanged]"
+    "Require the swarm's key when a manager restarts. Warning: while autolock is on, you cannot "
+    "recover from a lost quorum. A backup that you take with autolock on cannot restore the "
+    "swarm's services. [default: unchanged]"
 )
 
 _OPTIONS = (
@@ -53,19 +55,21 @@ _OPTIONS = (
         "--create",
         is_flag=True,
         default=None,
-        help="Create a machine for each node of the inventory, and contact none of its hosts.",
+        help="Create a VM or container for each cluster node in the inventory, with a new address "
+        "and login. Your servers are not contacted.",
     ),
     click.option(
         "--rehearse",
         is_flag=True,
         default=None,
-        help="Create a machine for each host of the inventory, with its login, names and "
-        "addresses, and contact none of its hosts.",
+        help="Like --create, but the machines keep your servers' addresses and logins. Hosts "
+        "outside the cluster, such as a bastion, get machines too.",
     ),
     click.option(
         "--limit",
         metavar="PATTERN",
-        help="Create only these hosts of the inventory. [default: unchanged; all in a new cluster]",
+        help="Create machines only for the hosts that match. The cluster remembers the pattern "
+        "until you pass another, such as `all`.",
     ),
     click.option("--nodes", type=int, metavar="N", help="Number of nodes. [default: 3]"),
     click.option(

@@ -60,7 +60,7 @@ def command(ctx: click.Context, /, **options: Any) -> None:
       provision up --nodes 5              # grow the cluster to five
       provision up root@host1 root@host2  # use existing servers
       provision up hosts.ini              # use the servers of an inventory
-      provision up hosts.ini --create     # create machines in their place
+      provision up hosts.ini --create     # create test machines from it
 
     SERVER is an existing server, written as [user@]host[:port], or an Ansible inventory. Later
     commands also use the inventory's groups and variables. With --create, the variables

@@ -196,8 +196,10 @@ def test_the_tutorial_tests_its_project_and_writes_a_job(terminal):
 
 
 def test_the_rehearsal_of_the_tutorial_reports_the_edit(terminal):
-    commit, rehearse = commands(STEPS[10])
+    ignore, commit, rehearse = commands(STEPS[10])
+    terminal.run(ignore)
     terminal.run(commit)
+    assert not re.search(r"reports/|__pycache__/", terminal.run("git ls-files"))
     for file in (terminal.folder / "site.yml", terminal.folder / "tests" / "test_databases.py"):
         file.write_text(file.read_text().replace("700", "750"))
     (promise,) = re.findall(r"`(~ /srv/.*?)`", STEPS[10])
