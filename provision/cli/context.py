@@ -76,7 +76,7 @@ class Settings:
     yes: bool = field(default=False, kw_only=True)
     delete_volumes: bool = field(default=False, kw_only=True)
     _warnings: set[str] = field(default_factory=set, init=False)
-    _notices: list[Notice] = field(default_factory=list, init=False)
+    _notices: list[Notice] = field(default_factory=list, kw_only=True)  # Copies share the list.
 
     @property
     def cluster(self) -> str:
@@ -122,9 +122,8 @@ class Settings:
 
         file = read_project_file(Path.cwd())
         for warning in file.warnings:
-            notice = Notice.warning(clean(warning))
-            self.keep(notice)
-            click.echo(notice, err=True)
+            # No report keeps these warnings, because they quote values that may be passwords.
+            click.echo(Notice.warning(clean(warning)), err=True)
         return file
 
     @cached_property

@@ -26,7 +26,7 @@ from provision.inventory.vault import Vault
 from provision.machines.places import PENDING_HANDLERS_FILE, cluster_folder
 from provision.machines.releases import release
 from provision.machines.store import ClusterStore
-from provision.notices import Notice, announce
+from provision.notices import Notice, announce, kept_by
 from provision.processes import folder_for_sockets
 from provision.terminal import clean
 from provision.testing import checkout, discovery, stages
@@ -145,6 +145,7 @@ def run_test(
     with (
         _last_lines(differences, given.passwords.vault),
         selection as common,
+        kept_by(common.keep),
         stages.own_folder(reports, common.cluster) as folder,
     ):
         given.named = common.named  # The commands in hints must not lead to another cluster.

@@ -1,9 +1,14 @@
 """The verdicts of scenarios without nodes. The differential tests confirm them with Molecule."""
 
 import os
+from unittest.mock import patch
 
 import pytest
 
+from provision.cli.app import run
+from provision.cli.testing import front_end
+from provision.notices import Notice, announce
+from provision.testing import stages
 from provision.testing.verdict import Checks
 from tests import forked
 from tests.differential.scenarios import EDITED, SETTINGS, Case, check, play, steps, write_inventory
@@ -47,6 +52,24 @@ def test_an_ignored_failure_is_not_counted_as_passed(tmp_path):
     verify = play(check("true"), check("false", ignore_errors=True))
     output = Case(0, {"verify": verify}).run(tmp_path).stdout
     assert "passed 1 check on localhost (1 failed and ignored)" in output
+
+
+def test_the_report_has_the_notices_from_before_and_during_the_test(tmp_path, monkeypatch):
+    def announcing(text, function):
+        def call(*arguments, **options):
+            announce(Notice.warning(text))
+            return function(*arguments, **options)
+
+        return call
+
+    for module, name in ((front_end, "read_settings"), (stages, "require_success")):
+        monkeypatch.setattr(module, name, announcing(f"from {name}", getattr(module, name)))
+    monkeypatch.chdir(Case(0, {"verify": play(check("true"))}).write(tmp_path))
+    with patch.dict(os.environ, PROVISION_DIR=str(tmp_path / "state")):  # The test sets others.
+        assert run(["test"]) == 0
+    page = (tmp_path / "reports/test.html").read_text()
+    assert "from read_settings" in page
+    assert "from require_success" in page
 
 
 def test_a_role_without_its_main_file_still_gets_its_scenario(tmp_path):

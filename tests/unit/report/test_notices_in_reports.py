@@ -68,6 +68,15 @@ def test_the_page_has_a_notice_that_was_printed_without_an_output(tmp_path, monk
     assert section((tmp_path / "run.html").read_text(), "notes") == ["installing"]
 
 
+def test_the_page_lacks_a_warning_that_quotes_the_project_file(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "provision.yaml").write_text("variables: {db_password: 0123456}")
+    (tmp_path / "site.yml").write_text("- {hosts: localhost, gather_facts: false}")
+    assert run(["play", "site.yml", "-i", "localhost,", "--html", "run.html"]) == 0
+    assert "YAML reads variables.db_password" in capsys.readouterr().err
+    assert "0123456" not in (tmp_path / "run.html").read_text()
+
+
 def test_junit_has_each_warning_in_the_suite_of_its_play():
     recorder = Recorder()
     recorder(Warned(message="early"))
