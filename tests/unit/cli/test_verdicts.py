@@ -66,7 +66,7 @@ def test_the_report_has_the_notices_from_before_and_during_the_test(tmp_path, mo
         monkeypatch.setattr(module, name, announcing(f"from {name}", getattr(module, name)))
     monkeypatch.chdir(Case(0, {"verify": play(check("true"))}).write(tmp_path))
     with patch.dict(os.environ, PROVISION_DIR=str(tmp_path / "state")):  # The test sets others.
-        assert run(["test"]) == 0
+        assert run(["test", "molecule/default"]) == 0
     page = (tmp_path / "reports/test.html").read_text()
     assert "from read_settings" in page
     assert "from require_success" in page
