@@ -115,7 +115,7 @@ cd $(mktemp -d); truncate -s 100M old; tar -c old | docker import - old:1
 STALE_VXLAN = "ip link add vx-001001-stale type vxlan id 4097 dstport 4789"
 NO_ROOT = """
 printf 'PermitRootLogin no\\nDenyUsers provision\\n' >/etc/ssh/sshd_config.d/00-hard.conf
-systemctl reload ssh
+systemctl restart ssh
 """
 OPEN_FILES = "chmod o+r /etc/consul.d/consul.hcl /var/run/docker.sock"
 ODD_MACHINE = """

@@ -34,7 +34,7 @@ def test_all_checks_and_own_tests_share_one_login_per_node(cluster: CommandLine)
 
 def test_a_node_that_allows_one_session_per_login_passes(cluster: CommandLine) -> None:
     setting = "echo MaxSessions 1 > /etc/ssh/sshd_config.d/00-sessions.conf"
-    cluster.on(1, f"{setting} && systemctl reload ssh")
+    cluster.on(1, f"{setting} && systemctl restart ssh")
     before = logins(cluster, 1)
     cluster.run("verify")
     assert logins(cluster, 1) - 1 - before > 1

@@ -68,7 +68,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         manager.run("cp -r /root/.ssh /home/ops/ && chown -R ops /home/ops")
         add_user(worker, LOGIN_PASSWORD)
         worker.write("/etc/ssh/sshd_config.d/00-ops.conf", "PasswordAuthentication yes\n")
-        worker.run("systemctl reload ssh")
+        worker.run("systemctl restart ssh")
         home.configure(f"Host box\n  HostName {manager.address}")
         site.write("ansible.cfg", "[defaults]\nremote_user = ops\n")
         site.write("vault.txt", VAULT_PASSWORD)
