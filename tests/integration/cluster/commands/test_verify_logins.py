@@ -35,6 +35,7 @@ def test_all_checks_and_own_tests_share_one_login_per_node(cluster: CommandLine)
 def test_a_node_that_allows_one_session_per_login_passes(cluster: CommandLine) -> None:
     setting = "echo MaxSessions 1 > /etc/ssh/sshd_config.d/00-sessions.conf"
     cluster.on(1, f"{setting} && systemctl restart ssh")
+    (cluster.folder / "test_own.py").write_text(OWN_TEST)  # The built-in checks may need only one.
     before = logins(cluster, 1)
-    cluster.run("verify")
+    cluster.run("verify", "test_own.py")
     assert logins(cluster, 1) - 1 - before > 1
