@@ -140,7 +140,7 @@ ACTION = Action(
         params=(
             Param(
                 "seconds",
-                "Seconds to wait. After Ctrl-C, C ends the wait and A the run.",
+                "Seconds to wait. After Ctrl-C, press C to continue or A to abort.",
                 type="float",
             ),
             Param("minutes", "Minutes to wait.", type="float"),
