@@ -130,7 +130,7 @@ def _reports_problems(command: Callable[..., int]) -> Callable[..., int]:
     "json_lines",
     type=click.Path(path_type=Path),
     metavar="FILE",
-    help="Write the events, or the listed plays, as JSON lines.",
+    help="Write events as JSON lines.",
 )
 @click.option(
     "--profile",
@@ -209,7 +209,7 @@ def command(
     is_listing = list_tasks or list_tags or list_hosts
     inventory = _read_inventory(reader, sources, whole, is_optional=is_listing and not strict)
     if is_listing:
-        from provision.cli.listing import Listing, write_json
+        from provision.cli.listing import Listing
 
         listing = Listing(
             inventory=inventory,
@@ -218,9 +218,7 @@ def command(
             skip_tags=_split(values["skip_tags"]),
             extra_vars=values["extra_vars"],
         )
-        plays = listing.show(reader.playbooks(), hosts=list_hosts, tasks=list_tasks, tags=list_tags)
-        if json_lines is not None:
-            write_json(json_lines, plays)
+        listing.show(reader.playbooks(), hosts=list_hosts, tasks=list_tasks, tags=list_tags)
         _show_findings(reader.deferred)
         return 0
     refuse_real_hosts(common, inventory)

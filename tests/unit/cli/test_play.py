@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
 import pytest
@@ -67,21 +66,3 @@ def test_strict_accepts_a_valid_playbook(capfd: pytest.CaptureFixture[str]) -> N
     command = ["play", "valid.yml", "-i", "localhost,", "-c", "local", "-t", "untagged", "--strict"]
     assert run(command) == 0
     assert "WARNING" not in capfd.readouterr().err
-
-
-def test_the_lists_of_a_playbook_can_be_written_as_json():
-    Path("hosts.ini").write_text("db1\n[web]\nweb1\nweb2\n")
-    tasks = "[{name: one, debug: , tags: a}, {name: two, debug: , tags: b}]"
-    Path("site.yml").write_text(f"- {{name: Web, hosts: web, tags: p, tasks: {tasks}}}\n")
-    command = ["play", "site.yml", "-i", "hosts.ini", "--json", "out/list.jsonl"]
-    play = {"event": "PlayListed", "playbook": "site.yml", "name": "Web", "pattern": ["web"]}
-    play |= {"tags": ["p"], "hosts": None, "tasks": None, "task_tags": None}
-
-    def listed(*options):
-        assert run([*command, *options]) == 0
-        return json.loads(Path("out/list.jsonl").read_text())
-
-    assert listed("--list-hosts", "--limit", "web2") == play | {"hosts": ["web2"]}
-    assert listed("--list-tags") == play | {"task_tags": ["a", "b", "p"]}
-    only_two = [{"name": "two", "tags": ["b", "p"]}]
-    assert listed("--list-tasks", "--skip-tags", "a") == play | {"tasks": only_two}
