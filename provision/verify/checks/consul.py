@@ -161,11 +161,20 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
         else:
             problem = "is a Consul member, but not in the inventory"
             yield Finding(unknown, problem, choices=_undeclared(unknown))
+    live_servers = {server.address for server in view.servers if server.name in alive}
+    for row in rows:
+        was_server = row["Name"] in left and row.get("Tags", {}).get("role") == "consul"
+        if was_server and row["Name"] not in declared_names and row["Addr"] in live_servers:
+            yield _former_name(owners[row["Addr"]], row["Name"], state="departed")
 
 
-def _former_name(owner: str, name: str) -> Finding:
-    """Report a failed member at a node's address. Autopilot removes the node in its place."""
-    problem = f"has the address of the failed Consul member {name}"
+def _former_name(owner: str, name: str, state: str = "failed") -> Finding:
+    """Report a former member at a node's address.
+
+    The leader removes the node from the raft peers in its place. It does so again and again,
+    also after autopilot has marked the failed member as left.
+    """
+    problem = f"has the address of the {state} Consul member {name}"
     repair = _forget(name, to=f"remove {name} from Consul's members")
     return Finding(owner, problem, repair=repair, is_cause=True, explains=("consul",))
 

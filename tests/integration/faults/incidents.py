@@ -4,6 +4,7 @@ import re
 import subprocess
 
 from tests.integration.faults import scripts
+from tests.waiting import eventually
 
 RESTART_DOCKER = "systemctl reset-failed; systemctl restart --no-block docker"
 STOP_DOCKER = "systemctl stop docker.socket docker"
@@ -113,6 +114,23 @@ FEW_NODES = scripts.service("spread", scripts.SERVE, "--replicas 2 --replicas-ma
 
 def for_consul(text):
     return f"echo '{text}' >/etc/consul.d/own.json; systemctl restart --no-block consul"
+
+
+def leave_former_name(cluster):
+    """Run a server under another name for a while, and wait until Consul lists that as left."""
+
+    def await_status(status):
+        eventually(
+            lambda: cluster.run("consul", "--management", "members", expect=None).stdout,
+            f"the other name is listed as {status}",
+            accept=re.compile(rf"^former +\S+ +{status}", re.MULTILINE).search,
+            interval=3,
+        )
+
+    cluster.sh(2, for_consul('{"node_name": "former"}'))
+    await_status("alive")
+    cluster.sh(2, "rm /etc/consul.d/own.json; systemctl restart --no-block consul")
+    await_status("left")
 
 
 def move_only_address(cluster):

@@ -259,6 +259,9 @@ THREE_MANAGERS = {
         incidents.follow_last_line,
         first="overrides Consul's node_name",
     ),
+    "a server has had another name": Case(
+        incidents.leave_former_name, "consul.members", first="departed Consul member former"
+    ),
     "a firewall drops Consul's gossip": Case(
         "iptables -w -I INPUT -p udp --dport 8301 -j DROP",
         "machine.ports",

@@ -115,9 +115,9 @@ def test_a_wrong_identity_is_the_only_diagnosis(facts, cause, command):
         assert status.next_step is None
 
 
-def list_member(api, name, *, status):
-    """List a member that has the address of n3."""
-    row = {"Name": name, "Addr": NODES[2].address, "Status": status}
+def list_member(api, name, *, status, address=NODES[2].address, role="consul"):
+    """List a member, by default a server that has the address of n3."""
+    row = {"Name": name, "Addr": address, "Status": status, "Tags": {"role": role}}
     api.bodies["/v1/agent/members"] = [*api.bodies["/v1/agent/members"], row]
 
 
@@ -143,6 +143,26 @@ def test_a_failed_member_at_the_address_of_a_node_is_removed_first():
     (head,) = heads(status)
     assert head.startswith("n3 has the address of the failed Consul member other")
     assert status.next_step[0].endswith("force-leave -prune -- other")
+
+
+def test_a_server_that_has_left_at_the_address_of_a_server_is_removed_first():
+    list_member(api := healthy(), "other", status=3)
+    peers = api.bodies["/v1/operator/raft/configuration"]["Servers"]
+    peers[:] = [peer for peer in peers if peer["Node"] != "n3"]
+    status = status_of(api)
+    (head,) = heads(status)
+    assert head.startswith("n3 has the address of the departed Consul member other")
+    assert status.next_step[0].endswith("force-leave -prune -- other")
+
+
+@pytest.mark.parametrize(
+    ("address", "role"),
+    [(NODES[2].address, "node"), (NODES[3].address, "consul"), ("192.0.2.9", "consul")],
+    ids=["a former client", "at a client's address", "at an unused address"],
+)
+def test_other_members_that_have_left_do_no_harm(address, role):
+    list_member(api := healthy(), "other", status=3, address=address, role=role)
+    assert heads(status_of(api)) == []
 
 
 def test_a_symptom_of_the_cluster_follows_from_the_cause_on_a_node():
