@@ -27,7 +27,7 @@ class DiskFaults:
             if complaints := self._complaints():
                 self.witness.counts["hint status"] += 1
                 self.witness.run(stack.folder, *shlex.split(_NEXT.search(complaints)[1]))
-                self.world.await_stop(stack.full(self.name))
+                self.world.await_restart(stack.full(self.name))
             else:
                 break
         else:

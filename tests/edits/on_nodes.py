@@ -20,6 +20,7 @@ from provision.cluster.connections.engines import engine_of
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.registry import registry_of
+from provision.waiting import attempts
 from tests import forked
 from tests.edits.plots import ACTIONS, Edit, Kind, generated
 from tests.edits.project import volume_of
@@ -253,6 +254,13 @@ class RealNodes:
             return {name.rpartition(".")[2] for name in " ".join(names.values()).split()} <= wanted
 
         eventually(has_stopped, "its outdated tasks have ended")
+
+    def await_restart(self, service):
+        self.await_stop(service)
+        states = f"sudo docker service ps --format '{{{{.CurrentState}}}}' {service}"
+        for _ in attempts(30, 1):
+            if "Running" in self.lab.on(1, states, check=False):
+                break
 
     def crash(self, task):
         self.lab.on(task.node, f"sudo docker kill {task.name}", check=False)

@@ -105,6 +105,8 @@ class Simulation:
     def await_stop(self, service):
         self.lab.sleep(10)
 
+    await_restart = await_stop
+
     def look(self):
         for container in (c for c in self.lab.running() if not c.build):
             self.crash(container)  # Swarm would have rejected it until its node got the image.

@@ -91,6 +91,9 @@ class World(Protocol):
     def await_stop(self, service) -> None:
         """Wait until the outdated tasks of a service have ended, or all if it was removed."""
 
+    def await_restart(self, service) -> None:
+        """Give Swarm the time to start a task of a service again, if it can."""
+
     def alone(self) -> AbstractContextManager:
         """Keep the commands of other stories waiting, for one that locks the whole cluster."""
 
