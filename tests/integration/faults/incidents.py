@@ -37,6 +37,17 @@ def follow_last_line(cluster):
     cluster.run_last_line()
 
 
+def set_file_aside(cluster):
+    """Run the only choice, and wait for the restart of Consul, which it only begins."""
+    follow_last_line(cluster)
+    eventually(
+        lambda: not cluster.sh(2, "systemctl list-jobs --no-legend consul.service").strip(),
+        "Consul has restarted",
+        timeout=200,
+        interval=2,
+    )
+
+
 def open_firewall(cluster):
     follow_last_line(cluster)
     cluster.follow_hints()

@@ -256,7 +256,7 @@ THREE_MANAGERS = {
     "a file gives Consul another name": Case(
         incidents.for_consul('{"node_name": "other"}'),
         "consul.settings",
-        incidents.follow_last_line,
+        incidents.set_file_aside,
         first="overrides Consul's node_name",
     ),
     "a server has had another name": Case(
