@@ -89,7 +89,9 @@ def test_modules_end_as_under_ansible(tmp_path, node, system):
 
 def test_service_facts_equal_ansibles_where_systemd_runs(tmp_path, node):
     host = {"ansible_host": node.name, "ansible_ssh_common_args": f"-F {node.ssh_config}"}
-    seen = "{{ services | dict2items | rejectattr('key', 'match', 'user') | items2dict }}"
+    # These start on demand and end by themselves, which can happen between the two runs.
+    brief = "user|systemd-(timedated|hostnamed|localed)"
+    seen = "{{ services | dict2items | rejectattr('key', 'match', '" + brief + "') | items2dict }}"
     tasks = [{"service_facts": None}, {"set_fact": {"seen": seen}}]
     plays = [{"hosts": "web1", "gather_facts": False, "tasks": tasks}, report("seen")]
     write(tmp_path, {"hosts": json.dumps({"all": {"hosts": {"web1": host}}}), "site.yml": plays})
