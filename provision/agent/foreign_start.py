@@ -12,6 +12,7 @@ its errors, so that the controller can hide them even if the module has crashed.
 from __future__ import annotations
 
 import atexit
+import dataclasses
 import gc
 import glob
 import importlib
@@ -48,6 +49,7 @@ def main() -> None:
         os.dup2(null.fileno(), 1)
     installation = _installation()
     gc.disable()
+    allow_older_ansible()
     _preload([_BASIC, "ansible.module_utils._internal._json._profiles._module_legacy_c2m"])
     _preload(["ansible.module_utils._internal._json._profiles._module_legacy_m2c"])
     for line in requests:
@@ -67,6 +69,14 @@ def main() -> None:
             rc = os.WEXITSTATUS(status) if os.WIFEXITED(status) else -os.WTERMSIG(status)
             _send(replies, [rc, _read(stdout), _read(stderr)])
             _preload(_read(imports).split())
+
+
+def allow_older_ansible() -> None:
+    """Let ansible-core 2.19 to 2.21 be imported on Python 3.15.
+
+    They patch a private function of ``dataclasses``, which 3.15 no longer has or calls.
+    """
+    vars(dataclasses).setdefault("_is_type", None)
 
 
 def _installation() -> Dict[str, int]:

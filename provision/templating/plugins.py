@@ -22,6 +22,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from provision.agent.foreign_start import allow_older_ansible
 from provision.errors import TemplateError
 from provision.extras import install_command
 from provision.installed_ansible import how_to_install, installed_ansible
@@ -247,6 +248,7 @@ def _load_in_turn(loaders: Any) -> None:
 
 
 def _add_import_path(site: Path) -> None:
+    allow_older_ansible()
     # Append the folder, so that provision keeps its own versions of shared dependencies.
     if str(site) not in sys.path:
         sys.path.append(str(site))
