@@ -7,7 +7,7 @@ VENV := .venv
 PYTHON := $(VENV)/bin/python
 PROVISION := $(VENV)/bin/provision
 LOCK := $(VENV)/bin/uv pip compile pyproject.toml --group build --upgrade --quiet --no-header --no-emit-index-url \
-	--generate-hashes --universal --python-version 3.11
+	--generate-hashes --universal --python-version $(shell cat .python-version)
 # Unit tests that start few or no processes.
 FAST_TESTS := $(addprefix tests/unit/,access api cli cluster compose inventory playbook report stacks templating verify)
 DATA_TESTS := cluster/data cluster/existing/test_carried_volumes.py faults/test_fatal_update.py \

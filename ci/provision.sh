@@ -21,7 +21,8 @@ shift
 
 if ! command -v provision >/dev/null; then
   if [ ! -x "$source/.venv/bin/provision" ]; then
-    python3 -m venv "$source/.venv"
+    python=$("$source/ci/python.sh")
+    "$python" -m venv --clear "$source/.venv"
     # The runner's own Ansible stays in use, because it may have the collections of a playbook.
     extra=ansible
     ! command -v ansible-playbook >/dev/null || extra=filters

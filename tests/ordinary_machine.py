@@ -323,6 +323,18 @@ def run_as_root(*command: str) -> None:
     subprocess.run([*(["sudo"] if os.geteuid() else []), *command], check=True)
 
 
+def python_hooks() -> list[str]:
+    """Return options of mmdebstrap that copy this Python, so that the VM downloads none."""
+    if sys.base_prefix == "/usr":
+        return []
+    name = "python{}.{}".format(*sys.version_info)
+    return [
+        '--customize-hook=mkdir "$1/opt/python"',
+        f"--customize-hook=sync-in {shlex.quote(os.path.realpath(sys.base_prefix))} /opt/python",
+        f'--customize-hook=ln -s /opt/python/bin/{name} "$1/usr/local/bin"',
+    ]
+
+
 def make_disk(folder: Path, release: str) -> None:
     """Create a disk image with a Debian root file system, and copy its kernel next to it."""
     mirror = host_mirror(release)
@@ -341,6 +353,7 @@ def make_disk(folder: Path, release: str) -> None:
         *(f"--aptopt={option}" for option in apt_options()),
         *mirror.mmdebstrap_options,
         *(f"--customize-hook=copy-in {src} {dst}" for src, dst in copies if Path(src).exists()),
+        *python_hooks(),
         f"--customize-hook=upload {shlex.quote(str(folder / 'key.pub'))} /tmp/key.pub",
         f'--customize-hook=chroot "$1" sh -c {shlex.quote(SETUP)}',
         release,

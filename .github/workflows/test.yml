@@ -42,10 +42,9 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      # Some tests of test-all need the newest ansible-core, and so the Python of Debian 13.
-      - run: .ci/in-debian "$RELEASE" "make $TARGET"
+      # The oldest Ansible of the tests runs on the Python of Debian 12.
+      - run: .ci/in-debian bookworm "make $TARGET"
         env:
-          RELEASE: ${{ matrix.target == 'test-all' && 'trixie' || 'bookworm' }}
           TARGET: ${{ matrix.target }}
 
   defaults:
@@ -76,5 +75,4 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      # The newest ansible-core needs the Python of Debian 13.
-      - run: .ci/in-debian trixie 'make test-newest-ansible'
+      - run: .ci/in-debian bookworm 'make test-newest-ansible'

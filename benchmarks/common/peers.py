@@ -38,7 +38,6 @@ TOOLS = {
     "molecule": ("molecule",),
 }
 """Maps a package to the words in the names of the contenders that use it."""
-PYTHONS = ("python3.14", "python3.13", "python3.12")
 CACHE = "PROVISION_TEMPLATE_CACHE"
 EMPTY_CACHE = "provision, empty cache"
 
@@ -47,20 +46,11 @@ def peer(command: str) -> Path:
     """Return the path of a tool's program. All tools are installed on first use."""
     if not (VENV / "bin" / "provision").exists():
         print("installing Ansible, Mitogen, pyinfra and Molecule from PyPI", file=sys.stderr)
-        subprocess.run([_newest_python(), "-m", "venv", "--clear", VENV], check=True)
+        subprocess.run([sys.executable, "-m", "venv", "--clear", VENV], check=True)
         install = [VENV / "bin" / "pip", "install", "-q", "--no-warn-conflicts"]
         subprocess.run([*install, "--no-deps", COLLECTIONS], check=True)
         subprocess.run([*install, *PACKAGES, "--editable", HERE.parent], check=True)
     return VENV / "bin" / command
-
-
-def _newest_python() -> str:
-    for python in filter(None, map(shutil.which, PYTHONS)):
-        # pyenv offers names that it cannot run.
-        trial = subprocess.run([python, "-c", "import ensurepip"], check=False, capture_output=True)
-        if trial.returncode == 0:
-            return python
-    return sys.executable
 
 
 def versions(contenders: Iterable[str]) -> str:

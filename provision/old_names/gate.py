@@ -50,7 +50,8 @@ def change(
         planned = [replace(step, reach=reach, repairs=not settles) for step in planned]
         return [with_dry_run(step, step.function) if rehearses else step for step in planned]
 
-    return execute(workspace, names, steps, **options | {"check": rehearses})
+    options["check"] = rehearses
+    return execute(workspace, names, steps, **options)
 
 
 def run_actions(operation: Operation, actions: Iterable[Step[Operation]]) -> Any:

@@ -63,7 +63,8 @@ def function_step(
 
 def with_dry_run(step: FunctionStep, dry_run: Callable[[], Any]) -> FunctionStep:
     values = {field.name: getattr(step, field.name) for field in fields(step)}
-    return _CheckableFunctionStep(**values | {"dry_run": dry_run})
+    values["dry_run"] = dry_run
+    return _CheckableFunctionStep(**values)
 
 
 def bound(

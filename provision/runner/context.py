@@ -87,9 +87,6 @@ class TaskContext:
         folder = scope.get("ansible_remote_tmp")
         return folder if isinstance(folder, str) else self.run.options.remote_tmp
 
-    # Not functools.cached_property: before Python 3.12 it holds one lock for all instances, and
-    # hosts would connect one after another.
-
     @property
     def connection(self) -> Connection:
         """The host and user of the task's session. Raises InventoryError or PlaybookError."""

@@ -94,7 +94,7 @@ class LazyDict(dict[Any, Any]):
     def __or__(self, other: Any) -> dict[Any, Any]:
         return self.copy() | dict(other)
 
-    def __ror__(self, other: Any) -> dict[Any, Any]:
+    def __ror__(self, other: Any) -> Any:
         return dict(other) | self.copy()
 
     def __repr__(self) -> str:

@@ -29,7 +29,7 @@ def defer() -> None:
 
 
 def load() -> None:
-    """Load Invoke before its first use, because LazyLoader is not thread-safe on Python 3.11."""
+    """Load Invoke before its first use, in one thread at a time."""
     with _lock:
         import paramiko  # noqa: F401 - its own import of Invoke must not run at the same time
         from invoke import run  # noqa: F401

@@ -44,7 +44,7 @@ NEWEST_REQUIREMENTS = (
     "pexpect==4.9.0",
     "pip",
 )
-"""It needs Python 3.13. It has provision's dependencies too, and uses the oldest's collections."""
+"""It has provision's dependencies too, and uses the oldest's collections."""
 FOR_COLLECTION = HERE.with_name(".venv-ansible-collection")
 
 
@@ -62,7 +62,7 @@ def oldest_for_collection(name: str) -> Path:
     (release,) = re.findall(r'requires_ansible: ">=([\d.]+)"', runtime)
     # The package ansible brings the community.docker of that time.
     requirements = (f"ansible-core=={release}", "ansible>=9", "mitogen>=0.3.30")
-    return _install(FOR_COLLECTION, sys.executable, requirements) / "bin" / name
+    return _install(FOR_COLLECTION, _older_python("3.11", "3.12"), requirements) / "bin" / name
 
 
 @cache
@@ -94,13 +94,13 @@ def libraries(requirements: Sequence[str], *, newest: bool) -> Path:
 
 @cache
 def _oldest() -> Path:
-    return _install(HERE, sys.executable, REQUIREMENTS)
+    return _install(HERE, _older_python("3.11", "3.12", "3.13"), REQUIREMENTS)
 
 
 @cache
 def _newest() -> Path:
     dependencies = [line for line in requires("provision-cluster") if "extra ==" not in line]
-    _install(NEWEST, _new_python(), [*NEWEST_REQUIREMENTS, *dependencies])
+    _install(NEWEST, sys.executable, [*NEWEST_REQUIREMENTS, *dependencies])
     (site,) = NEWEST.glob("lib/*/site-packages")
     (collections,) = program("python").parents[1].glob("lib/*/site-packages/ansible_collections")
     _link(NEWEST / "path" / "provision", Path(provision.__path__[0]))
@@ -115,24 +115,26 @@ def _link(path: Path, target: Path) -> None:
     draft.replace(path)
 
 
-def _new_python() -> str:
-    """Return a Python that the newest ansible-core supports."""
-    pyenv = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
-    candidates = [sys.executable, shutil.which("python3.14"), shutil.which("python3.13")]
-    candidates += map(str, pyenv.glob("versions/3.1[3-9]*/bin/python"))
-    for python in filter(None, candidates):
-        check = [python, "-c", "import sys, venv; sys.exit(sys.version_info < (3, 13))"]
-        if subprocess.run(check, capture_output=True).returncode == 0:
-            return python
-    pytest.fail("ansible-core 2.22 needs Python 3.13: put python3.13 on the PATH, or use pyenv")
+def _older_python(*releases: str) -> str:
+    """Return a Python of one of these releases, for an Ansible that does not run on provision's."""
+    for folders in ("/usr/bin", os.environ["PATH"]):  # Root and other users then find the same.
+        for release in releases:
+            python = shutil.which(f"python{release}", path=folders)
+            # pyenv offers names that it cannot run.
+            if python and subprocess.run([python, "-V"], capture_output=True).returncode == 0:
+                return python
+    pytest.fail(f"an older Ansible needs its own Python: run `uv python install {releases[-1]}`")
 
 
 def _install(folder: Path, python: str, requirements: Sequence[str]) -> Path:
-    marker, wanted = folder / ".installed", "\n".join(requirements)
+    marker = folder / ".installed"
+    wanted = "\n".join([os.path.realpath(python), *requirements])
     folder.mkdir(exist_ok=True)
     # Do not use .lock here: uv locks that file too, and would wait five minutes for this process.
     with file_lock(folder / ".installing", lambda holder: None):
         if not marker.exists() or marker.read_text() != wanted:
+            for name in ("bin", "lib"):  # They may belong to another Python.
+                shutil.rmtree(folder / name, ignore_errors=True)
             subprocess.run([python, "-m", "venv", "--without-pip", folder], check=True)
             # uv takes a tenth of pip's time, but ignores pip's configuration.
             uv = [sys.executable, "-m", "uv", "pip", "install", "-q", "--system-certs", "-p"]

@@ -6,7 +6,6 @@ Both run the same generated plays. `test_surface.py` checks that no keyword is m
 import json
 import os
 import subprocess
-import sys
 
 import pytest
 
@@ -140,7 +139,7 @@ def test_a_play_gets_the_defaults(ansible, tmp_path):
         "x", ("play", "task"), dict.fromkeys(names, OMIT), {}, probe(tmp_path / "x")
     )
     play["module_defaults"] = {"gather_facts": {"gather_subset": ["!all", "!min"]}}
-    interpreter = json.dumps({"ansible_python_interpreter": sys.executable})
+    interpreter = json.dumps({"ansible_python_interpreter": "{{ ansible_playbook_python }}"})
     process = ansible([(play, files)], "-c", "local", "-e", interpreter)
     assert process.returncode == 0, process.stdout + process.stderr
     assert "PLAY [web]" in process.stdout

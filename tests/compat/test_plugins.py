@@ -12,7 +12,6 @@ import pytest
 
 from provision.inventory.vault import Vault
 from provision.runner.actions.action_plugin import _temporary_folder
-from tests.compat import ansible_venv
 
 TASKS = """
     - debug: {var: warnings}
@@ -226,8 +225,14 @@ def test_no_host_gets_a_plugin_that_another_host_is_still_loading(play, tmp_path
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.long
 def test_an_ansible_for_a_newer_python_is_named_and_the_run_goes_on(tmp_path: Path) -> None:
+    core = tmp_path / "future/lib/python3.99/site-packages/ansible"
+    (core / "module_utils").mkdir(parents=True)
+    (core / "module_utils/basic.py").touch()
+    (core / "release.py").write_text("__version__ = '2.22.0'")
+    (core / "__init__.py").write_text("syntax of a later Python")
+    (tmp_path / "future/bin").mkdir()
+    (tmp_path / "future/bin/ansible-playbook").touch(mode=0o755)
     (tmp_path / "action_plugins").mkdir()
     (tmp_path / "action_plugins" / "own.py").write_text("from ansible.plugins.action import *")
     (tmp_path / "site.yml").write_text(
@@ -235,7 +240,7 @@ def test_an_ansible_for_a_newer_python_is_named_and_the_run_goes_on(tmp_path: Pa
         "  - assert: {that: \"{'a': 1} | community.general.json_query('a') == 1\"}\n"
         "  - {own: {}, ignore_errors: true}"
     )
-    path = f"{ansible_venv.program('python', newest=True).parent}:/usr/bin:/bin"
+    path = f"{tmp_path}/future/bin:/usr/bin:/bin"
     result = subprocess.run(
         [sys.executable, "-m", "provision", "play", "site.yml", "-i", "a,", "-c", "local"],
         cwd=tmp_path,
@@ -245,7 +250,7 @@ def test_an_ansible_for_a_newer_python_is_named_and_the_run_goes_on(tmp_path: Pa
     )
     output = result.stdout + result.stderr
     assert result.returncode == 0, output
-    assert output.count("cannot load plugins") == (sys.version_info < (3, 12)), output
+    assert output.count("cannot load plugins") == 1, output
 
 
 def test_an_action_plugin_of_another_user_keeps_no_files_in_the_home_of_the_login(tmp_path, play):

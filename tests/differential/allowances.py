@@ -48,7 +48,7 @@ class Allowances:
 
 def each_step(ours: Run, theirs: Run, adjust: Callable[[Step, Step], Step]) -> Run:
     """Return the reference's run with each step replaced by ``adjust(our step, its step)``."""
-    return Run(theirs.before, *map(adjust, ours[1:], theirs[1:]))
+    return Run(theirs.before, *map(adjust, ours[1:], theirs[1:], strict=False))
 
 
 def each_setting(ours: Run, theirs: Run, is_allowed: Callable[[Any, Any, Any], bool]) -> Run:

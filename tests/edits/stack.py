@@ -36,7 +36,7 @@ class Result(NamedTuple):
 class Attempt(NamedTuple):
     """A deployment, with the services of the files before and after their edit."""
 
-    stack: "Stack"
+    stack: Stack
     before: dict
     services: dict
     prunes: bool

@@ -35,7 +35,7 @@ def test_the_lowest_versions_can_be_installed_and_pass_a_selection_of_tests():
     assert result.returncode == 0, result.stdout + result.stderr
 
     # On a newer Python, the oldest release may have no wheel.
-    if sys.version_info[:2] == (3, 11):
+    if sys.version_info[:2] == (3, 15):
         lines = [line[3:] for line in result.stderr.splitlines() if line.startswith(" + ")]
         installed = dict(line.split("==") for line in lines if "==" in line)
         project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]

@@ -18,7 +18,7 @@ def is_within(path, patterns):
     parts = path.split("/")
     for pattern in patterns:
         names = pattern.split("/")
-        if len(names) <= len(parts) and all(map(fnmatchcase, parts, names)):
+        if len(names) <= len(parts) and all(map(fnmatchcase, parts, names, strict=False)):
             return True
     return False
 

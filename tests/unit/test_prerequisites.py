@@ -15,6 +15,7 @@ def test_vagrant_and_virtualbox_are_enough_without_apt(tmp_path):
         (tmp_path / name).touch()
     for name in ("pyproject.toml", "requirements/runtime.txt"):
         os.utime(tmp_path / name, (0, 0))
+    shutil.copy(ROOT / ".python-version", tmp_path)
     script = shutil.copy(ROOT / "scripts/prerequisites", tmp_path / "scripts")
     for name in ("dirname", "find", "grep", "id"):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))

@@ -103,6 +103,8 @@ def run_playbooks(
         extra = {name: value for name, value in extra.items() if name not in resolver.NAMES}
         for name in cluster.endpoints.keys() & inventory.hosts.keys():
             inventory.add_host(name, vars=logins.become_variables(cluster.become(name)))
+    access: dict[str, Any] = {"vault": inventory.vault}
+    access |= logins.run_options(cluster.declaration, cluster.endpoints)
     options = RunOptions(
         check=check,
         extra_vars=extra,
@@ -110,7 +112,7 @@ def run_playbooks(
         pending_handlers=cluster.store.pending_handlers,
         task_timeout=TASK_TIMEOUT,
         replaced_roles=roles,
-        **({"vault": inventory.vault} | logins.run_options(cluster.declaration, cluster.endpoints)),
+        **access,
     )
     failures = _Failures()
     if roles:

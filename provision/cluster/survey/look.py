@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from provision.access import snapshot
 from provision.access.agent_nodes import AgentNodes
@@ -60,7 +61,7 @@ def look(
     apart = {machine.name for machine in cluster.declaration.plain_machines}
     skip = {name: reason for name, reason in skip.items() if name not in apart}
     plain = set(cluster.declaration.plain_names)
-    requests = {
+    requests: dict[str, dict[str, Any]] = {
         name: {
             part: SECTIONS[part].request(cluster, name) if part in SECTIONS else {}
             for part in parts

@@ -127,7 +127,7 @@ def _with_trust(value: Any, written: Any) -> Any:
     if isinstance(value, dict) and isinstance(written, dict):
         return {without_marks(key): _with_trust(value[key], written.get(key)) for key in value}
     if isinstance(value, list) and isinstance(written, list) and len(value) == len(written):
-        return list(map(_with_trust, value, written))
+        return list(map(_with_trust, value, written, strict=True))
     is_literal = is_trusted(written) and value == written
     return as_written(written) if is_literal else without_marks(value)
 

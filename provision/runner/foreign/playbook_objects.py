@@ -57,7 +57,7 @@ class _FileCache(dict[str, Any]):
         self.listed: dict[str, None] = {}
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self.keys())
+        yield from self.keys()
 
     def keys(self) -> Any:
         return {**self.listed, **dict.fromkeys(super().keys())}.keys()

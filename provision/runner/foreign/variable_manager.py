@@ -86,7 +86,7 @@ class HostVars(Mapping[str, Any]):
     """The variables of each host, rendered on use."""
 
     def __init__(self, run: RunState) -> None:
-        self._hostvars = run.magic["hostvars"]
+        self._hostvars: Mapping[str, Any] = run.magic["hostvars"]
 
     def __getitem__(self, host: str) -> Variables:
         return Variables(self._hostvars[host])

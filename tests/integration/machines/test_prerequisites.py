@@ -21,6 +21,8 @@ pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.scenario, pytest.m
 
 CHECKOUT = resource("pyproject.toml").parent
 FILES = (
+    ".python-version",
+    "ci/python.sh",
     "pyproject.toml",
     "requirements/runtime.txt",
     "scripts/prerequisites",
@@ -179,7 +181,8 @@ def test_a_running_apt_is_waited_for(host: Host) -> None:
 def test_a_full_disk_is_named_in_the_error(host: Host) -> None:
     host.run("mkdir /home/dave && mount -t tmpfs -o size=1m tmpfs /home/dave")
     host.add_user("dave", sudo=True)
-    host.run("rm -r /home/dave/.venv")
+    # The node's own Python will do, so that none is downloaded.
+    host.run("cd /home/dave && rm -r .venv && echo 3.13 >.python-version")
     result = host.prerequisites("dave")
     assert result.returncode == 1
     assert "error: creating .venv failed, and the disk of /home/dave is full" in result.stderr

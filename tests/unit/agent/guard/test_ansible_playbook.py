@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import sys
 
 import click
 import pytest
@@ -24,7 +23,7 @@ def runner(lab, monkeypatch, request):
     program = ansible_venv.program("ansible-playbook", newest=getattr(request, "param", False))
     for name, value in {**lab.environment, "ANSIBLE_SSH_TRANSFER_METHOD": "piped"}.items():
         monkeypatch.setenv(name, value)
-    monkeypatch.setenv("ANSIBLE_PYTHON_INTERPRETER", sys.executable)
+    monkeypatch.setenv("ANSIBLE_PYTHON_INTERPRETER", str(program.with_name("python")))
     for name in ("ANSIBLE_ASYNC_DIR", "ANSIBLE_REMOTE_TMP"):
         monkeypatch.setenv(name, str(lab.home / name))
     monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
