@@ -260,5 +260,5 @@ def _message(body: str) -> str:
     """Return the error message in a Docker Engine's response, or else the whole body."""
     try:
         return str(json.loads(body)["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return body

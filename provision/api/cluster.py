@@ -224,7 +224,7 @@ def as_json(variables: Mapping[str, Any] | None) -> str:
     """Return variables as JSON, with paths as text. Raises UsageError for other objects."""
     try:
         mapping = dict(variables or {})
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(
             f"variables cannot be of type {type(variables).__name__}", hint="pass a dictionary"
         ) from None
@@ -255,7 +255,7 @@ def _read_notices(report: Path) -> list[Notice]:
     """Return the notices of `verify --json`. A run that failed may leave no whole report."""
     try:
         entries = json.loads(report.read_bytes())["notices"]
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return []
     return [Notice(Severity(entry["severity"]), entry["message"]) for entry in entries]
 

@@ -126,7 +126,7 @@ def password_from(source: str, kind: str, name: str = _DEFAULT_ID) -> str:
     try:
         path = Path(source).expanduser()
         is_missing = path.is_dir() or not path.exists()
-    except (OSError, RuntimeError, ValueError):  # The text is not a valid path.
+    except OSError, RuntimeError, ValueError:  # The text is not a valid path.
         is_missing = True
     if is_missing:
         raise UsageError(f"the {kind} password file {source} does not exist")

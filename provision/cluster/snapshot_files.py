@@ -129,7 +129,7 @@ def retire(store: ClusterStore, name: str) -> None:
     folder = store.directory / _FOLDER / name
     try:
         identity = str(json.loads((folder / _RECORD).read_bytes())["id"])
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         identity = secrets.token_hex(6)
     folder.rename(folder.with_name(f"{_UNFINISHED}{identity}"))
 

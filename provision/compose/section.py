@@ -179,7 +179,7 @@ class Section:
             # Docker also accepts +1s, .5s, 1.s and the Greek letter mu.
             text = re.sub(r"(?<!\d)\.(?=\d)", "0.", str(self._data[key]).removeprefix("+"))
             return parse(key, re.sub(r"(?<=\d)\.(?![\d.])", "", text).replace("\u03bc", "\u00b5"))
-        except (ModuleFailed, OverflowError):
+        except ModuleFailed, OverflowError:
             raise self.invalid(key, expected) from None
 
     def mode(self, key: str) -> int | None:

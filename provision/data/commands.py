@@ -136,7 +136,7 @@ def _without_suspicions(backup: BackupRun, snapshot: DataSnapshot, items: list[I
     try:
         for row in backup.earlier[-1:]:
             known = silent_nodes.known_data(Backup.read(backup.repository, Entry.of(row)))
-    except (DataError, RepositoryError):  # Unknown is not empty.
+    except DataError, RepositoryError:  # Unknown is not empty.
         return items
     return [silent_nodes.judged(snapshot, item, known) for item in items]
 

@@ -162,7 +162,7 @@ def parse_literal(text: str, at: Location | None) -> Any:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # unknown escapes
             value = ast.literal_eval(text)
-    except (ValueError, SyntaxError, TypeError, MemoryError, RecursionError):
+    except ValueError, SyntaxError, TypeError, MemoryError, RecursionError:
         return LocatedStr(text, at)
     return _located(value, at)
 

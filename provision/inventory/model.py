@@ -218,7 +218,7 @@ class InventoryData:
             return
         try:
             group.priority = int(value)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise InventoryError(f"{PRIORITY} must be a number, not {value!r}", at=at) from None
 
     def combine(self, variables: dict[str, Any], other: Mapping[str, Any]) -> dict[str, Any]:

@@ -198,7 +198,7 @@ def _inventory_errors(path: Path) -> Iterator[None]:
 def _exists(path: Path) -> bool:
     try:
         return path.exists()
-    except (OSError, ValueError):  # the name is too long or contains a null byte
+    except OSError, ValueError:  # the name is too long or contains a null byte
         return False
 
 

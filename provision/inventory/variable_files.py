@@ -119,7 +119,7 @@ def is_encrypted_file(path: Path) -> bool:
             return False
         with path.open("rb") as file:
             return is_encrypted(file.read(len(HEADER)))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 
@@ -182,7 +182,7 @@ class VariableFolder:
 def _entries(folder: Path) -> frozenset[str]:
     try:
         return frozenset(entry.name for entry in folder.iterdir())
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return frozenset()
     except OSError as error:
         raise InventoryError(

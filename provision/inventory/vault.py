@@ -177,7 +177,7 @@ def _parse(text: str | bytes) -> tuple[str, bytes, bytes, bytes]:
     vault_id = header[3] if len(header) > 3 else DEFAULT_ID
     try:
         salt, mac, sealed = (unhexlify(p) for p in unhexlify("".join(lines[1:])).split(b"\n"))
-    except (HexError, ValueError):
+    except HexError, ValueError:
         raise DataError("this vault text is damaged: part of it is missing or changed") from None
     return vault_id, salt, mac, sealed
 

@@ -84,6 +84,6 @@ def engine_bounding_mask(pid_files: Iterable[Path] = _DAEMON_PID_FILES) -> int |
     for status in (*statuses, Path("/proc/self/status")):
         try:
             return bounding_mask(status.read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
     return None

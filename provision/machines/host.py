@@ -267,7 +267,7 @@ def inotify(file: Path = host_limits.INOTIFY) -> Diagnosis:
     name, required_limit = "inotify instances", host_limits.INOTIFY_NEEDED
     try:
         limit = int(file.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return Diagnosis(name, "warn", "the limit cannot be read")
     if limit >= required_limit:
         return Diagnosis(name, "ok", f"limit {limit}")

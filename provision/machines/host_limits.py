@@ -26,7 +26,7 @@ def raise_inotify(file: Path = INOTIFY) -> str | None:
     """
     try:
         current = int(file.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     if current >= INOTIFY_NEEDED:
         return None
@@ -38,7 +38,7 @@ def raise_inotify(file: Path = INOTIFY) -> str | None:
             capture_output=True,
             check=True,
         )
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return Notice.warning(
             f"fs.inotify.max_user_instances is {current}; nodes may fail to boot; "
             f"run `sudo sysctl -w fs.inotify.max_user_instances={INOTIFY_NEEDED}`"

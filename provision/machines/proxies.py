@@ -75,7 +75,7 @@ def _apt_proxies() -> dict[str, str]:
         configuration = processes.run(
             ["apt-config", "dump"], capture_output=True, check=True, text=True, timeout=10
         ).stdout
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return {}
     option = r'^(Acquire::https?::Proxy(?:::\S+)?) "([^"]+)";$'
     return dict(re.findall(option, configuration, re.MULTILINE))

@@ -37,7 +37,7 @@ def probe(uri: str, suite: str, origin: str = "Debian") -> Suite:
     for _ in range(_ATTEMPTS):
         try:
             header = _read(f"{folder}/InRelease") or _read(f"{folder}/Release")
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
         fields: dict[str, str] = dict(
             re.findall(r"(?m)^([\w-]+): *(.*\S)", header.decode(errors="replace"))

@@ -233,7 +233,7 @@ class ClusterStore:
         """Return when this workspace took the cluster over, in microseconds since 1970, or 0."""
         try:
             return int(self._taken_over.read_bytes())
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             return 0
 
     def take_over(self, *, after: int = 0) -> None:
@@ -381,7 +381,7 @@ class ClusterStore:
             version = state.format_of(json.loads(text))
         except FileNotFoundError:
             return
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             self.read()  # This raises the error with a hint.
             raise
         if version == state.VERSION:

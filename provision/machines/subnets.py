@@ -122,7 +122,7 @@ def host_routes() -> dict[ipaddress.IPv4Network, str]:
             ["ip", "-4", "-j", "route"], capture_output=True, check=True, text=True, timeout=5
         ).stdout
         return routes_from_ip(output)
-    except (OSError, subprocess.SubprocessError, ValueError):
+    except OSError, subprocess.SubprocessError, ValueError:
         try:
             return routes_from_proc(Path("/proc/net/route").read_text().splitlines())
         except OSError:
@@ -134,7 +134,7 @@ def _routes_of_macos() -> dict[ipaddress.IPv4Network, str]:
         output = processes.run(
             ["netstat", "-rn", "-f", "inet"], capture_output=True, check=True, text=True, timeout=5
         ).stdout
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return {}
     return routes_from_netstat(output)
 

@@ -208,7 +208,7 @@ def validate_arguments(
         param_at = _param_location(spec, args, error.param) or at
         hint = reference.hint_for(spec, error, catalog)
         raise PlaybookError(error.message, at=param_at, hint=hint) from None
-    except (TypeError, ValueError, AttributeError):
+    except TypeError, ValueError, AttributeError:
         raise PlaybookError(f"{spec.name}: these arguments are malformed", at=at) from None
 
 

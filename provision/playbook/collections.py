@@ -171,7 +171,7 @@ def _runtime(collection: Path) -> Mapping[str, Any]:
     try:
         path = collection / "meta" / "runtime.yml"
         return _mapping(plain_yaml(path.read_text(encoding="utf-8"), str(path)))
-    except (OSError, UnicodeDecodeError, DataError):
+    except OSError, UnicodeDecodeError, DataError:
         return {}
 
 

@@ -123,7 +123,7 @@ def _line_location(at: Location, written: str, line: int) -> Location:
     try:
         lines = Path(at.file).read_text(encoding="utf-8").splitlines()
         literal = lines[at.line - 1][at.column - 1] == "|"
-    except (OSError, IndexError, UnicodeDecodeError):
+    except OSError, IndexError, UnicodeDecodeError:
         return at
     return Location(at.file, at.line + line) if literal else at
 

@@ -54,7 +54,7 @@ class FactFiles:
             if self.timeout is not None and time.time() - path.stat().st_mtime > self.timeout:
                 return {}
             facts = json.loads(path.read_text(encoding="utf-8"))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return {}
         return facts if isinstance(facts, dict) else {}
 

@@ -76,5 +76,5 @@ def render_number(
         return None
     try:
         return float(rendered)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise TaskFailed(f"{name}: {rendered!r} is not a number", at=at) from None

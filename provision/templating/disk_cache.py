@@ -177,7 +177,7 @@ def _open(file: str) -> _Source | None:
         if not _is_ordinary(file):
             return None
         content = Path(file).read_bytes()
-    except (OSError, ValueError):  # ValueError: the name contains a null byte.
+    except OSError, ValueError:  # ValueError: the name contains a null byte.
         return None
     return None if is_encrypted(content) else _with_content(content)
 
@@ -185,7 +185,7 @@ def _open(file: str) -> _Source | None:
 def _with_content(content: bytes) -> _Source | None:
     try:
         folder = _private_folder()
-    except (OSError, RuntimeError):  # RuntimeError: the user has no home.
+    except OSError, RuntimeError:  # RuntimeError: the user has no home.
         return None
     return _Source(content, folder) if folder else None
 

@@ -172,7 +172,7 @@ class _ScopeEnvironment(SandboxedEnvironment, QuietEnvironment):
             return getattr(obj, attribute)
         try:
             return obj[attribute]
-        except (TypeError, LookupError):
+        except TypeError, LookupError:
             return self.undefined(obj=obj, name=attribute)
 
     def getitem(self, obj: Any, argument: Any) -> Any:
@@ -185,7 +185,7 @@ class _ScopeEnvironment(SandboxedEnvironment, QuietEnvironment):
                     return value
                 raise KeyError(argument)
             return obj[argument]
-        except (AttributeError, TypeError, LookupError):
+        except AttributeError, TypeError, LookupError:
             if isinstance(argument, str):
                 methods = _methods(obj)
                 if methods is None:

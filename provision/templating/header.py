@@ -75,7 +75,7 @@ def split_header(text: str, name: str) -> tuple[str, tuple[tuple[str, Any], ...]
             )
         try:
             value = ast.literal_eval(source)
-        except (ValueError, SyntaxError):
+        except ValueError, SyntaxError:
             value = {"true": True, "yes": True, "false": False, "no": False}.get(
                 source.lower(), source
             )

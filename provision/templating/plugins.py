@@ -206,7 +206,7 @@ def _ansible_loaders() -> Any:
         ansible_shortcuts.shorten_stack_walks()
         ansible_shortcuts.cache_metadata(ansible.version)
         loaders.init_plugin_loader()
-    except (SyntaxError, ImportError):
+    except SyntaxError, ImportError:
         if not ansible.has_other_python:
             raise
         logging.getLogger(__name__).warning(

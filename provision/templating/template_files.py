@@ -116,7 +116,7 @@ class IncludeLoader(BaseLoader):
         try:
             modified = path.stat().st_mtime_ns
             text = path.read_text(encoding="utf-8")
-        except (OSError, UnicodeDecodeError):
+        except OSError, UnicodeDecodeError:
             raise TemplateNotFound(template) from None
 
         def is_unchanged() -> bool:

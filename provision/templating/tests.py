@@ -114,7 +114,7 @@ def uri(value: Any, schemes: list[str] | None = None) -> bool:
     """Return whether text is a valid URI with one of the schemes, if any are given."""
     try:
         scheme = urlsplit(value).scheme
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return False
     return not schemes or scheme in schemes
 

@@ -108,7 +108,7 @@ class _Collection:
                 or self._inherits_unknown_tests(file)
                 or ((not tests or file in self._incomplete) and self._names_nodes(file))
             )
-        except (SyntaxError, ValueError, OSError):
+        except SyntaxError, ValueError, OSError:
             return True  # The run reports the mistake. Skipping the file would let the test pass.
 
     def _uses_nodes(self, test: pytest.Function, trees: list[ast.Module]) -> bool:

@@ -102,14 +102,14 @@ def _parse(key: PrivateKey) -> tuple[PKey | None, str]:
         load = serialization.load_ssh_private_key
     try:
         return _for_paramiko(load(data, None)), ""
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         return None, "is not a readable private key"
     except TypeError:
         if not key.passphrase:
             return None, "needs ansible_private_key_passphrase"
     try:
         return _for_paramiko(load(data, key.passphrase.encode())), ""
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         return None, "ansible_private_key_passphrase does not decrypt it"
 
 
@@ -144,9 +144,9 @@ def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:
             return None, "does not exist"
         except OSError as error:
             return None, error.strerror or str(error)
-        except (TypeError, PasswordRequiredException):
+        except TypeError, PasswordRequiredException:
             continue
-        except (ValueError, SSHException, UnknownKeyType, UnsupportedAlgorithm):
+        except ValueError, SSHException, UnknownKeyType, UnsupportedAlgorithm:
             if passphrase is None:
                 return None, "is not a readable private key"
     return None, PASSPHRASE_WRONG if password else PASSPHRASE_MISSING

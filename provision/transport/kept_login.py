@@ -73,7 +73,7 @@ class KeptLogin:
             process = processes.run(
                 argv, capture_output=True, timeout=self.target.connect_timeout, mode="background"
             )
-        except (subprocess.SubprocessError, OSError):
+        except subprocess.SubprocessError, OSError:
             return ""
         return os.fsdecode(process.stdout)
 

@@ -74,7 +74,7 @@ def _entries(file: Path) -> Iterable[tuple[Sequence[str], KnownKey]]:
             continue
         try:
             blob = base64.b64decode(words[2], validate=True)
-        except (binascii.Error, ValueError):
+        except binascii.Error, ValueError:
             continue
         yield words[0].split(","), KnownKey(words[1], blob, file, number, marker == "@revoked")
 

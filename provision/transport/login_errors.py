@@ -237,7 +237,7 @@ def shown_key(target: Target) -> list[str] | None:
     try:
         child.wait(3 * target.connect_timeout)
         words = file.read_text().split()[:3]
-    except (subprocess.TimeoutExpired, OSError):
+    except subprocess.TimeoutExpired, OSError:
         return None
     finally:
         children.stop(child)

@@ -199,7 +199,7 @@ class OpenSshConnection:
                 timeout=openssh.DEAD_AFTER,
                 check=True,
             )
-        except (subprocess.SubprocessError, OSError):
+        except subprocess.SubprocessError, OSError:
             return False
         return True
 

@@ -90,6 +90,6 @@ def _ssh(target: Target, *first: str, remote: str = "") -> bytes | None:
             timeout=openssh.DEAD_AFTER,
             check=True,
         )
-    except (subprocess.SubprocessError, OSError):
+    except subprocess.SubprocessError, OSError:
         return None
     return bytes(process.stdout)

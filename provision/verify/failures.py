@@ -106,7 +106,7 @@ def _statement(frame: traceback.FrameSummary) -> str:
     """Return the line of a frame, or its whole statement in one line if it has several."""
     try:
         tree = ast.parse("".join(linecache.getlines(frame.filename)))
-    except (SyntaxError, ValueError):  # The file has changed since its import.
+    except SyntaxError, ValueError:  # The file has changed since its import.
         return frame.line or ""
     for node in ast.walk(tree):
         if isinstance(node, ast.Assert | ast.Assign | ast.Expr | ast.Raise | ast.Return):

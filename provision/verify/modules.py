@@ -53,7 +53,7 @@ class _Socket(LinuxSocketSS):  # type: ignore[misc]
     def _iter_sockets(self, listening: bool) -> list[tuple[Any, ...]]:
         try:
             return list(super()._iter_sockets(listening))
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             return list(_sockets(self.check_output(_TABLES), listening=listening))
 
 

@@ -49,7 +49,7 @@ def describe(recorded: Iterable[Key]) -> Facts:
     for module, name in names:
         try:
             value = getattr(importlib.import_module(module), name)
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             continue  # The comparison reports it.
         facts.update(describe_value(value, ("python", module, name)))
     return facts

@@ -36,5 +36,5 @@ def _get(lab, machine, url, socket):
     request = {"url": url, "method": "GET", "body": None, "headers": {}, "unix_socket": socket}
     try:
         return {"info": json.loads(lab.agents.module(machine, "uri", request)["content"])}
-    except (EngineError, MachineError, OSError, KeyError):
+    except EngineError, MachineError, OSError, KeyError:
         return {"error": "connection refused"}

@@ -64,7 +64,7 @@ def _content(word: str) -> bytes | None:
     try:
         is_output = fcntl.fcntl(descriptor, fcntl.F_GETFL) & os.O_ACCMODE == os.O_WRONLY
         mode = os.fstat(descriptor).st_mode
-    except (OSError, OverflowError):  # The option's own check reports this.
+    except OSError, OverflowError:  # The option's own check reports this.
         return None
     if is_output or descriptor in (1, 2) or not stat.S_ISFIFO(mode):
         return None

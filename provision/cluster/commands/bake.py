@@ -312,7 +312,7 @@ def _answers(url: str) -> bool:
             error.close()
             if error.code < 500:
                 return error.code in (401, 404, 410)
-        except (OSError, HTTPException, ValueError):
+        except OSError, HTTPException, ValueError:
             continue
         else:
             return True

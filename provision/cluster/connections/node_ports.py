@@ -138,6 +138,6 @@ def _direct(cluster: Cluster, node: str, port: int) -> Address | None:
     except TimeoutError:
         _unanswered.add(address)
         return None
-    except (OSError, ModuleFailed):
+    except OSError, ModuleFailed:
         return None
     return address

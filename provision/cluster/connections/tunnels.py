@@ -334,6 +334,6 @@ def _read(file: Path) -> Tunnel | None:
     try:
         record = json.loads(file.read_bytes())
         tunnel = Tunnel(Path(record["folder"]), int(record["port"]))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
     return tunnel if 0 < tunnel.port < 65536 else None

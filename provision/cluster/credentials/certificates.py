@@ -69,7 +69,7 @@ class Pair:
         """Return whether an authority signed the certificate."""
         try:
             _load(self.certificate).verify_directly_issued_by(_load(authority.certificate))
-        except (ValueError, TypeError, InvalidSignature):
+        except ValueError, TypeError, InvalidSignature:
             return False
         return True
 

@@ -159,7 +159,7 @@ class Lock:
                 self._progress(Notice.note(f"waiting for {who}, which has the lock"))
             try:
                 now = next((r for r in self._call("locks") if r["ID"] == row["ID"]), None)
-            except (NoAnswer, ProvisionError):
+            except NoAnswer, ProvisionError:
                 if elapsed - answered > _OUTAGE:
                     raise
                 renewed = elapsed  # The holder may be unable to renew it.
@@ -278,6 +278,6 @@ def has_ended(holder: Mapping[str, str]) -> bool:
         return holder.get("token") not in _threads
     try:
         os.kill(int(holder["process"]), 0)
-    except (OSError, LookupError, ValueError, OverflowError):
+    except OSError, LookupError, ValueError, OverflowError:
         return True
     return False

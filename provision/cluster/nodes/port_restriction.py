@@ -66,7 +66,7 @@ class Rules:
                 dict(document["ports"]),
                 int(document["vxlan"]) % 65536,
             )
-        except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
+        except ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError:
             return cls()
 
     def text(self) -> str:

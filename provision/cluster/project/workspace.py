@@ -90,7 +90,7 @@ def selected_cluster() -> str | None:
     """Return the cluster that `provision use` selected."""
     try:
         return (user_folder() / _SELECTION_FILE).read_text(encoding="utf-8").strip() or None
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return None
 
 
@@ -142,7 +142,7 @@ def links_folder(root: Path) -> Path | None:
 def _known_projects() -> list[Path]:
     try:
         lines = (user_folder() / _PROJECTS_FILE).read_text(encoding="utf-8").splitlines()
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return []
     return [folder for folder in map(Path, lines) if _is_project(folder)]
 

@@ -89,7 +89,7 @@ def _parse(answer: Answer) -> dict[str, Any] | None:
         report = json.loads(answer.stdout)
         simulated = {kind: list(map(str, names)) for kind, names in report["simulated"].items()}
         return {"virtualization": str(report["virtualization"]), "simulated": simulated}
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         return None
 
 

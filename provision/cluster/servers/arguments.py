@@ -141,7 +141,7 @@ def destination(server: DeclaredNode) -> str | None:
         if (not is_as_written and not user) or server.host_name not in ("", server.name):
             return f"{server.name}={Destination(host, user, port)}"
         return str(Destination(host, user, None if port == 22 and not is_as_written else port))
-    except (UsageError, ValueError):
+    except UsageError, ValueError:
         return None
 
 

@@ -176,7 +176,7 @@ def home_of(store: ClusterStore) -> str:
     """Return the name of a workspace as ``user@host:folder``."""
     try:
         user = getpass.getuser()
-    except (KeyError, OSError):  # In some CI jobs, the account has no name.
+    except KeyError, OSError:  # In some CI jobs, the account has no name.
         user = "unknown"
     return f"{user}@{socket.gethostname()}:{store.root}"
 

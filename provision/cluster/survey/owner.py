@@ -66,7 +66,7 @@ class Mark:
             mark = cls(**{name: value for name, value in document.items() if name in names})
             check_types(mark, cls, "the mark")
             ClusterStore.check_name(mark.cluster)  # Hints put the name into commands.
-        except (ValueError, TypeError, AttributeError, RecursionError, UsageError):
+        except ValueError, TypeError, AttributeError, RecursionError, UsageError:
             return None
         return mark
 

@@ -230,7 +230,7 @@ def read(store: ClusterStore) -> Record:
             consul["source"] = str(consul["source"])
     except FileNotFoundError:
         return {}
-    except (DataError, UsageError, AttributeError, KeyError, TypeError, ValueError):
+    except DataError, UsageError, AttributeError, KeyError, TypeError, ValueError:
         raise DataError(
             "the record of the cluster's versions is damaged",
             at=Location(str(path)),

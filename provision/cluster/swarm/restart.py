@@ -163,7 +163,7 @@ def out_of_service(
                     tolerant=tolerant,
                 )
             yield
-        except (ProvisionError, NoAnswer):
+        except ProvisionError, NoAnswer:
             with suppress(ProvisionError, NoAnswer):
                 bring_back(operation, node, wait=wait, rejoin=REJOIN_AFTER_FAILURE)
             raise
@@ -181,7 +181,7 @@ def _others_in_service(operation: Operation, node: Node, plan: Sequence[Fate]) -
     )
     try:
         yield
-    except (ProvisionError, NoAnswer):
+    except ProvisionError, NoAnswer:
         if not is_for_data:
             release_unneeded_pause(operation, node, held[0].task.node)
         raise

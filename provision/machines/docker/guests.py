@@ -42,7 +42,7 @@ def recorded(store: ClusterStore) -> dict[str, str]:
     try:
         hosts = json.loads((store.directory / PLATFORMS_FILE).read_bytes())["all"]["hosts"]
         return {name: variables["provision_image"] for name, variables in hosts.items()}
-    except (OSError, ValueError, KeyError):
+    except OSError, ValueError, KeyError:
         return {}
 
 

@@ -296,7 +296,7 @@ class NodeImages:
             return True
         try:
             self._engine.connect(timeout).images.get_registry_data(base)
-        except (DockerException, RequestException):
+        except DockerException, RequestException:
             return False
         return True
 

@@ -39,7 +39,7 @@ def _run_once(command: Sequence[str], timeout: float) -> subprocess.CompletedPro
             # VirtualBox converts file names with the locale's encoding.
             env={**os.environ, "LC_ALL": "en_US.UTF-8" if _IS_MACOS else "C.UTF-8", "LANGUAGE": ""},
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
 
 

@@ -92,7 +92,7 @@ def _can_read_keys() -> bool:
         return False
     try:
         is_in_foreground = os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     has_early_answers = bool(select.select([sys.stdin], [], [], 0)[0])
     return is_in_foreground and not has_early_answers

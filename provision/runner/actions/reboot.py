@@ -38,7 +38,7 @@ def run(context: TaskContext) -> Result:
         try:
             if _shell(context, args["boot_time_command"]) != old_boot_id:
                 break
-        except (Unreachable, TaskFailed):
+        except Unreachable, TaskFailed:
             pass
         if time.monotonic() >= deadline:
             raise TaskFailed(

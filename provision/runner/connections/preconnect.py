@@ -95,7 +95,7 @@ def _connections(
         inventory.load_adjacent(path.absolute().parent)
         hosts = inventory.match(play["hosts"])
         allowed_hosts = inventory.limit(options.limit) if options.limit else None
-    except (ProvisionError, TypeError, ValueError):  # raised again in the run, which reports it
+    except ProvisionError, TypeError, ValueError:  # raised again in the run, which reports it
         return
     settings: Any = SimpleNamespace(**{name: play.get(name) for name in resolver.KEYWORDS})
     for host in hosts:

@@ -328,7 +328,7 @@ def _become(
 def _number(host: str, setting: str, value: Any) -> float:
     try:
         return float(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise InventoryError(
             f"the connection's {setting} is {value!r}, which is not a number",
             host=host,

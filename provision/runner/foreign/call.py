@@ -159,7 +159,7 @@ def _find_json(text: str) -> tuple[dict[str, Any] | None, str]:
     for line in re.finditer(r"^[ \t]*(?=\{)", text, re.MULTILINE):
         try:
             value, end = decoder.raw_decode(text, line.end())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             continue
         last_line, _, rest = text[end:].partition("\n")
         if isinstance(value, dict) and not last_line.strip():

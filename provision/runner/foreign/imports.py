@@ -72,7 +72,7 @@ def uses_ansible(source: bytes, package: str) -> bool:
         return True
     try:
         return any(name.split(".")[0] in _ROOTS for name in imported(source, package))
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return False
 
 

@@ -272,7 +272,7 @@ def _are_independent(preparation: TaskPreparation) -> bool:
         with_dependencies(names_of_report(task), scope)
         names = with_dependencies(names_of_call(task), scope)
         return names.isdisjoint((task.register, TASK_OBJECT)) and is_pipelining_on(preparation)
-    except (MustWait, ProvisionError, ValueError):
+    except MustWait, ProvisionError, ValueError:
         return False
 
 

@@ -124,7 +124,7 @@ def _destination(args: Mapping[str, Any], env: Mapping[str, str]) -> tuple[str, 
         if args.get("port") is not None:
             given["port"] = to_int(args["port"])
         address = choose_address(given, env)
-    except (ValueError, ModuleFailed):  # The module reports it.
+    except ValueError, ModuleFailed:  # The module reports it.
         return None
     return address.host, address.port
 

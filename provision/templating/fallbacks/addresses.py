@@ -26,7 +26,7 @@ def ipaddr(value: Any, query: Any = "", version: int | None = None) -> Any:
         return False
     try:
         network = netaddr.IPNetwork(value if isinstance(value, int) else str(value).strip())
-    except (netaddr.AddrFormatError, ValueError, TypeError):
+    except netaddr.AddrFormatError, ValueError, TypeError:
         return False
     if version and network.version != version:
         return False
@@ -87,7 +87,7 @@ def _query(netaddr: Any, network: Any, has_prefix: bool, text: str, query: Any) 
         return text if kinds[query]() else False
     try:
         container = netaddr.IPNetwork(str(query))
-    except (netaddr.AddrFormatError, ValueError):
+    except netaddr.AddrFormatError, ValueError:
         known = [*fields, *kinds]
         raise TemplateError(
             f"ipaddr has no query '{query}'", hint=did_you_mean(str(query), known)
@@ -129,7 +129,7 @@ def ipsubnet(value: Any, query: Any = "", index: int | None = None) -> Any:
     netaddr = library("netaddr")
     try:
         network = netaddr.IPNetwork(str(value))
-    except (netaddr.AddrFormatError, ValueError):
+    except netaddr.AddrFormatError, ValueError:
         return False
     if query == "":
         return str(network.cidr)
@@ -161,7 +161,7 @@ def nthhost(value: Any, query: Any = "") -> Any:
     netaddr = library("netaddr")
     try:
         return str(netaddr.IPNetwork(str(value))[int(query)])
-    except (netaddr.AddrFormatError, ValueError, IndexError):
+    except netaddr.AddrFormatError, ValueError, IndexError:
         return False
 
 
@@ -184,7 +184,7 @@ def hwaddr(value: Any, query: str = "") -> Any:
         )
     try:
         address = netaddr.EUI(str(value))
-    except (netaddr.AddrFormatError, ValueError):
+    except netaddr.AddrFormatError, ValueError:
         return False
     if query == "bool":
         return True

@@ -43,7 +43,7 @@ def human_readable(size: Any, isbits: bool = False, unit: str | None = None) -> 
     """Format a number of bytes or bits like ``1.50 GB``, by default in the largest fitting unit."""
     try:
         number = float(size)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise TemplateError(
             f"human_readable() failed on bad input: {size!r} is not a number of bytes"
         ) from None
@@ -90,7 +90,7 @@ def strftime(string_format: str, second: Any = None, utc: bool = False) -> str:
     if second is not None:
         try:
             second = float(second)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise TemplateError(f"{second!r} is not a number of seconds since the epoch") from None
     second = time.time() if second is None else second
     microseconds = f"{min(round(second % 1 * 1_000_000), 999_999):06d}"

@@ -179,7 +179,7 @@ def _numbers(options: Mapping[str, Any]) -> Iterator[str]:
     for number in range(start, last + (1 if stride > 0 else -1), stride):
         try:
             yield str(options["format"]) % number
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise TemplateError(
                 f"bad formatting string: {options['format']}", hint="write it like web%02d"
             ) from None

@@ -39,7 +39,7 @@ def _is_own_swarm(view: ClusterView, node: Node) -> bool:
     """Return whether the cluster has formed the swarm. An adopted one keeps its addresses."""
     try:
         return bool(json.loads(view.run(node, "cat", MARK).stdout)["parts"]["swarm"] == "own")
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return False
 
 

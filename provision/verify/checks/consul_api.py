@@ -85,7 +85,7 @@ def server_health(view: ClusterView, node: Node) -> dict[str, Any]:
             health: dict[str, Any] = loads(body)
             if health["Servers"]:
                 return health
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             raise NoAnswer.for_action(action, node, body.strip()[:200]) from None
         if view.given_up.is_set():
             break

@@ -187,7 +187,7 @@ def _lost_address(view: ClusterView, node: Node, facts: Identity) -> Iterator[Fi
             return
         if view.variables(node.name).get("cluster_listen_address") in addresses:
             return  # The node is behind NAT.
-    except (ValueError, ProvisionError):  # Its address is a name, or the inventory is locked.
+    except ValueError, ProvisionError:  # Its address is a name, or the inventory is locked.
         return
     present = [
         address

@@ -372,7 +372,7 @@ class _Run:
             except NoAnswer as error:
                 self._watching.pop(node.name, None)
                 yield error.finding
-            except (KeyError, IndexError, TypeError, ValueError, AttributeError):
+            except KeyError, IndexError, TypeError, ValueError, AttributeError:
                 self._watching.pop(node.name, None)
                 yield Finding(node.name, "cannot test the network", "its answer cannot be read")
 

@@ -253,7 +253,7 @@ def _remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
             if now - seconds(row["CreatedAt"]) > LEFTOVER_AGE:
                 path = f"/{kind}/{segment(row['ID'])}"
                 view.engine(manager, f"remove one of the checks' {kind}").delete(path)
-    except (NoAnswer, KeyError, TypeError, ValueError):
+    except NoAnswer, KeyError, TypeError, ValueError:
         return
 
 

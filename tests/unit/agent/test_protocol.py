@@ -45,7 +45,7 @@ def test_an_incomplete_frame_is_not_a_message(
 def test_invalid_data_raises_a_frame_error(data: bytes) -> None:
     try:
         message, _ = decode(data)
-    except (EOFError, protocol.FrameError):
+    except EOFError, protocol.FrameError:
         return
     assert isinstance(message, dict)
 

@@ -142,7 +142,7 @@ def test_any_service_is_accepted_or_refused(body):
     _load_without_traceback(tree)
     try:
         text = yaml.safe_dump(tree, allow_unicode=True)
-    except (yaml.YAMLError, UnicodeEncodeError):
+    except yaml.YAMLError, UnicodeEncodeError:
         return
     _load_without_traceback(text)
 

@@ -91,7 +91,7 @@ def unseal(text: str, passphrase: str) -> bytes:
         cost, salt = _cost(header["kdf"]), _from_base64(header["kdf"]["salt"])
         nonce, proof = _from_base64(header["cipher"]["nonce"]), _from_base64(header["proof"])
         body = _from_base64("".join(lines[2:]))
-    except (IndexError, KeyError, TypeError, ValueError, Base64Error):
+    except IndexError, KeyError, TypeError, ValueError, Base64Error:
         raise _damaged_error() from None
     key, expected_proof = _derive_keys(passphrase, salt, cost)
     if not hmac.compare_digest(proof, expected_proof):
@@ -102,7 +102,7 @@ def unseal(text: str, passphrase: str) -> bytes:
         )
     try:
         compressed = AESGCM(key).decrypt(nonce, body, "\n".join(lines[:2]).encode())
-    except (InvalidTag, ValueError):
+    except InvalidTag, ValueError:
         raise _damaged_error() from None
     return zlib.decompressobj().decompress(compressed, _MAX_SIZE)
 

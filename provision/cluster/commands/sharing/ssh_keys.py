@@ -45,7 +45,7 @@ def find_private_key(keys: Sequence[str], folder: Path) -> Path | None:
     for public_file in sorted(folder.glob("*.pub")):
         try:
             fields = public_file.read_text(encoding="utf-8").split()
-        except (OSError, UnicodeDecodeError):
+        except OSError, UnicodeDecodeError:
             continue
         private_file = public_file.with_suffix("")
         if " ".join(fields[:2]) in keys and private_file.is_file():
@@ -63,7 +63,7 @@ def _parse_key(line: str, path: Path) -> str:
             load_ssh_public_key(f"{kind} {blob}".encode())
         elif kind.encode() not in base64.b64decode(blob, validate=True):
             raise ValueError(kind)
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         raise UsageError(
             f"{path} is not a public SSH key: {line[:30]}...",
             hint="use lines as in id_ed25519.pub, without options before the key",

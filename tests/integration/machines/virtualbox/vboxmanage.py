@@ -92,7 +92,7 @@ class Machine:
                     fcntl.lockf(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
                 except OSError:
                     return int(file.read())
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             pass
         return None
 
