@@ -97,7 +97,8 @@ SECTIONS = {
         "GITHUB_WORKSPACE CI_PROJECT_DIR": "Folder to which paths in annotations and code quality "
         "reports are relative.",
         "RUNNER_TEMP": "Folder of the scripts of GitHub's steps, by which provision finds the log.",
-        "PYTHON3": "Interpreter of a new `.venv` for `make demo` and `make test`.",
+        "PYTHON3": "Interpreter of a new `.venv` for `make` and the CI templates. If it is older "
+        "than Python 3.15, they find or download another one.",
         "PYTEST_ADDOPTS": "Further options for the pytest run of `provision verify`.",
         "PROVISION_LIKE PROVISION_JOB PROVISION_UP PROVISION_TEST PROVISION_PLAY "
         "PROVISION_REHEARSE PROVISION_REPOSITORY": "Read by the [CI templates](../ci.md), not "
