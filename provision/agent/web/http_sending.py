@@ -61,7 +61,7 @@ def send(task: ModuleTask, request: Request) -> Response:
         answer,
     )
     if request.decompress and response.header("content-encoding").lower() == "gzip":
-        unpacked = cast("IO[bytes]", gzip.GzipFile(fileobj=answer))
+        unpacked = cast("IO[bytes]", gzip.GzipFile(fileobj=answer, mode="rb"))
         return response._replace(stream=unpacked, unpacked=True)
     return response
 

@@ -353,7 +353,7 @@ def _parse_metadata(text: bytes) -> About:
 @contextmanager
 def _open_verified(file: IO[bytes]) -> Iterator[tarfile.TarFile]:
     """Open a tar.gz for sequential reading, and verify its checksum at the end."""
-    with gzip.GzipFile(fileobj=file) as stream:
+    with gzip.GzipFile(fileobj=file, mode="rb") as stream:
         with tarfile.open(fileobj=stream, mode="r|") as tar:
             yield tar
         while stream.read(1 << 20):  # The checksum is at the end.
