@@ -9,6 +9,7 @@ https://docs.ansible.com/ansible/latest/dev_guide/developing_plugins.html#action
 from __future__ import annotations
 
 import math
+import sys
 import traceback
 from collections import ChainMap
 from collections.abc import Mapping
@@ -19,6 +20,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from provision.errors import ProvisionError, TaskFailed
+from provision.installed_ansible import installed_ansible
 from provision.located import is_trusted
 from provision.playbook.foreign import ForeignSpec
 from provision.runner.actions import plugin_effects
@@ -140,13 +142,22 @@ def _with_search_path(folders: tuple[str, ...], base: type) -> type:
 
 def _variables(context: TaskContext) -> Mapping[str, Any]:
     """Return the variables of a task. Plugins modify them, which changes only the first mapping."""
-    interpreter = {"ansible_python_interpreter": without_marks(context.connection.target.python)}
+    interpreter = {"ansible_python_interpreter": _interpreter(context)}
     overrides: dict[str, Any] = {**interpreter, "hostvars": HostVars(context.run)}
     if context.delegate:
         scope = context.play.scope(context.delegate, context.task, context.extras)
         of_delegate = ChainMap(interpreter, cast(Any, Variables(scope)))
         overrides["ansible_delegated_vars"] = {context.delegate: of_delegate}
     return ChainMap(overrides, cast(Any, Variables(context.scope)))
+
+
+def _interpreter(context: TaskContext) -> Any:
+    """Return the Python for the modules that a plugin runs, which ansible-core packs itself."""
+    python, ansible = without_marks(context.connection.target.python), installed_ansible()
+    # Before 2.22, these packages do not start on provision's Python.
+    if python == sys.executable and ansible is not None and ansible.release < (2, 22):
+        return ansible.python
+    return python
 
 
 def _play_context(context: TaskContext) -> Any:
