@@ -118,6 +118,7 @@ def test_a_job_installs_ansible_unless_the_runner_has_it(
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text('#!/bin/sh\necho "$@"\n')
         (tmp_path / name).chmod(0o755)
+    (tmp_path / "ci" / "python.sh").write_text("#!/bin/sh\necho python3\n")
     (tmp_path / "dirname").symlink_to(str(shutil.which("dirname")))
     process = subprocess.run(
         [tmp_path / "ci" / "provision.sh", "clean"],

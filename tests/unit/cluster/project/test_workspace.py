@@ -66,6 +66,7 @@ def test_a_folder_of_another_user_is_refused(
 def test_root_uses_the_folder_of_the_user_who_called_sudo(
     project: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    (project / ".provision").mkdir(exist_ok=True)
     stat_result = os.stat_result((0o40755, 1, 1, 2, OTHER_USER, OTHER_USER, 0, 0, 0, 0))
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setattr(Path, "stat", lambda path, **options: stat_result)
