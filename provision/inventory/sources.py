@@ -19,6 +19,7 @@ from provision.inventory.variable_files import read_source
 from provision.inventory.vault import Vault
 from provision.inventory.yaml_format import plugin_location, read_yaml
 from provision.located import parse_yaml
+from provision.paths import is_missing
 
 YAML_EXTENSIONS = (".yml", ".yaml", ".json")
 IGNORED_EXTENSIONS = (
@@ -102,9 +103,9 @@ def _read(
     parts: list[_Part] = []
     for source in sources:
         path = Path(source)
-        if "," in source and not _exists(path):
+        if "," in source and not path.exists():
             parts.append(_Part(source, partial(_read_host_list, source)))
-        elif not strict and not _exists(path):
+        elif not strict and not path.exists():
             data.warnings.append(f"there is no inventory {path}; {STRICT_HINT}")
         else:
             parts += _parts_of(path, vault, data)
@@ -165,7 +166,7 @@ def _parts_of(
     path: Path, vault: Vault | None, data: InventoryData, *, in_folder: bool = False
 ) -> Iterator[_Part]:
     at = Location(str(path))
-    if not _exists(path):
+    if is_missing(path):
         raise InventoryError(
             "this inventory does not exist",
             at=at,
@@ -193,13 +194,6 @@ def _inventory_errors(path: Path) -> Iterator[None]:
         raise
     except DataError as error:
         raise InventoryError(error.message, at=error.at, hint=error.hint) from None
-
-
-def _exists(path: Path) -> bool:
-    try:
-        return path.exists()
-    except OSError, ValueError:  # the name is too long or contains a null byte
-        return False
 
 
 def _is_ignored(entry: Path, data: InventoryData) -> bool:

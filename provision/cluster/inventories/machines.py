@@ -8,7 +8,6 @@ import shlex
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import asdict, replace
-from pathlib import Path
 from typing import Any
 
 from provision.cluster.inventories import description, names, passwords, roles, source
@@ -26,6 +25,7 @@ from provision.errors import Location, UsageError, did_you_mean
 from provision.inventory import Host, Inventory
 from provision.machines.releases import DEFAULT_RELEASE, release
 from provision.machines.store import ClusterStore
+from provision.paths import is_missing
 from provision.runner.connections.resolver import LOCAL_NAMES
 
 VARIABLES: Mapping[str, tuple[str, Callable[[str], Any]]] = {
@@ -112,7 +112,7 @@ def with_machines(
 def hosts_without_machines(store: ClusterStore, declaration: Declaration) -> list[str]:
     """Return the hosts that `up --create` has left out. A lost inventory has none."""
     path = next((machine.inventory for machine in declaration.inventory_machines), "")
-    if declaration.is_rehearsal or not path or not Path(path).exists():
+    if declaration.is_rehearsal or not path or is_missing(path):
         return []
     present = {*declaration.names, *LOCAL_NAMES}
     return [str(name) for name in source.of_cluster(store, path).hosts if name not in present]

@@ -15,6 +15,7 @@ from provision.inventory.model import merge_variables
 from provision.inventory.vault import HEADER, is_encrypted
 from provision.located import trust
 from provision.machines.store import ClusterStore
+from provision.paths import is_missing
 from provision.runner.connections import resolver
 
 _DEFAULTS = frozenset(
@@ -205,7 +206,7 @@ def read_all(store: ClusterStore, declaration: Declaration) -> dict[str, Invento
     sources: dict[str, Inventory] = {}
     for path in paths:
         had_settings = any(node.inventory == path for node in with_settings)
-        if Path(path).exists() or had_settings:
+        if had_settings or not is_missing(path):
             sources[path] = source.of_cluster(store, path)
     return sources
 

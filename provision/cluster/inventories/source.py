@@ -16,6 +16,7 @@ from provision.inventory import Host, Inventory, load_inventory
 from provision.inventory.vault import Vault
 from provision.located import location_of
 from provision.machines.store import ClusterStore
+from provision.paths import is_missing
 
 if TYPE_CHECKING:
     from provision.templating import Scope
@@ -50,7 +51,7 @@ def of_cluster(store: ClusterStore, path: str) -> Inventory:
     with _loading:
         inventories = _loaded.setdefault(store, {})
         if path not in inventories:
-            if not Path(path).exists():
+            if is_missing(path):
                 raise LostInventory(
                     f"the inventory {path} of cluster '{store.name}' does not exist",
                     hint="put it back, or run `provision up INVENTORY` with its new path; to drop "
@@ -63,7 +64,7 @@ def of_cluster(store: ClusterStore, path: str) -> Inventory:
 def require_rehearsed(store: ClusterStore, declaration: Declaration) -> None:
     """Raise LostInventory unless the inventory of a rehearsal exists."""
     path = declaration.rehearsed_inventory
-    if not path or not Path(path).exists():
+    if not path or is_missing(path):
         problem = f"{path} does not exist" if path else "is not known in this workspace"
         raise LostInventory(
             f"cluster '{store.name}' is a rehearsal, but its inventory {problem}",

@@ -126,7 +126,7 @@ def _is_project(folder: Path) -> bool:
 
     Earlier releases also create clusters in a folder for links, which makes it a project.
     """
-    has_marker = os.path.exists(folder / LINKS_MARKER)  # noqa: PTH110 (no PermissionError)
+    has_marker = (folder / LINKS_MARKER).exists()
     return folder.is_dir() and (not has_marker or bool(cluster_names(folder)))
 
 

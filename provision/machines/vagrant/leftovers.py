@@ -14,6 +14,7 @@ from pathlib import Path
 from provision.errors import MachineError
 from provision.machines.driver import Progress
 from provision.machines.vagrant import programs, virtualbox
+from provision.paths import is_missing
 from provision.waiting import attempts
 
 _COPY_TIMEOUT = 900
@@ -95,4 +96,4 @@ def _settings(machine: str) -> dict[str, str]:
 
 
 def _has_never_run(settings: dict[str, str]) -> bool:
-    return settings.get("VMState") == "poweroff" and not Path(settings.get("LogFldr", "/")).exists()
+    return settings.get("VMState") == "poweroff" and is_missing(settings.get("LogFldr", "/"))

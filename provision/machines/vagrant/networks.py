@@ -16,6 +16,7 @@ from provision.machines.driver import ClusterSpec, Problem
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.vagrant import virtualbox
+from provision.paths import is_missing
 
 Network = ipaddress.IPv4Network
 
@@ -30,7 +31,7 @@ def reservation(shape_file: Path) -> Iterator[None]:
     folder.mkdir(exist_ok=True)
     with file_lock(folder.with_suffix(".lock"), lambda _pid: None):
         for link in folder.iterdir():
-            if not link.exists():  # its cluster was removed
+            if is_missing(link):  # its cluster was removed
                 link.unlink()
         link = folder / hashlib.sha256(bytes(shape_file.absolute())).hexdigest()[:16]
         link.unlink(missing_ok=True)

@@ -13,6 +13,7 @@ from provision import whole_file
 from provision.machines.vagrant import provider as providers
 from provision.machines.vagrant.programs import output_of, run_checked, succeeds
 from provision.machines.vagrant.shape import ShapeFolder
+from provision.paths import is_missing
 
 _DEFINITION = "definition"
 """The file with libvirt's XML, or with the path of VirtualBox's."""
@@ -46,7 +47,7 @@ def has_disk(folder: ShapeFolder, provider: str, name: str) -> bool:
         return False
     if provider == "libvirt":
         return providers.exists(provider, folder.instance_name(name))
-    return Path(definition.read_text(encoding="utf-8")).exists()
+    return not is_missing(definition.read_text(encoding="utf-8"))
 
 
 def reattach(folder: ShapeFolder, provider: str, name: str) -> None:

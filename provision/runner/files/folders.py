@@ -70,7 +70,7 @@ def _parts(folder: str, follow: bool, below: str, parents: tuple[str, ...]) -> I
 
 def _can_follow(link: Path, parents: tuple[str, ...]) -> bool:
     """Return whether a link has a target, other than a folder that contains the link."""
-    if not os.path.exists(link):  # noqa: PTH110 (Path.exists raises PermissionError)
+    if not link.exists():
         return False
     target = link.resolve()
     return not any(Path(parent).resolve().is_relative_to(target) for parent in parents)

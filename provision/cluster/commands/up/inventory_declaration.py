@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 from provision.cluster.cluster import requested_declaration, stored_declaration
@@ -17,6 +16,7 @@ from provision.errors import Location, UsageError
 from provision.inventory import Inventory
 from provision.machines.state import ClusterState
 from provision.machines.store import ClusterStore
+from provision.paths import is_missing
 
 
 def declare(
@@ -69,7 +69,7 @@ def _as_imported(present: Declaration, node: DeclaredNode) -> DeclaredNode:
 
 
 def _exists(path: str) -> bool:
-    return bool(path) and Path(path).exists()
+    return bool(path) and not is_missing(path)
 
 
 def _inventory_paths(

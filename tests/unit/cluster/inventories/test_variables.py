@@ -20,9 +20,10 @@ from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.node_variables import declared_variables, setting
 from provision.cluster.project.project_file import ProjectFile, read_project_file
 from provision.cluster.survey.model import Survey
-from provision.errors import TemplateError, UsageError
+from provision.errors import InventoryError, TemplateError, UsageError
 from provision.inventory import Vault
 from tests.unit.cluster.inventories.project import Project
+from tests.unit.unseen import denied
 
 HOSTS = "[swarm_managers]\na\n[swarm_workers]\nb\n[web]\nb\n"
 VAULT = Vault({"default": "open"})
@@ -157,6 +158,13 @@ def test_an_inventory_without_settings_needs_no_approval_and_may_vanish(project:
     (project.folder / "plain.ini").unlink()
     assert list(project.open().inventory().hosts) == ["a"]
     assert "does not exist" in project.warnings()[0]
+
+
+def test_an_inventory_that_cannot_be_seen_has_not_vanished(project: Project) -> None:
+    project.write("private/plain.ini", "a ansible_host=127.0.0.1\n")
+    project.up("private/plain.ini")
+    with denied(project.folder / "private"), pytest.raises(InventoryError, match="denied"):
+        project.open().inventory()
 
 
 def test_a_moved_inventory_is_refused_until_up_names_it(project: Project) -> None:
