@@ -22,12 +22,11 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from provision.agent.foreign_start import allow_older_ansible
 from provision.errors import TemplateError
 from provision.extras import install_command
 from provision.installed_ansible import how_to_install, installed_ansible
 from provision.located import is_trusted
-from provision.templating import ansible_shortcuts
+from provision.templating import ansible_shortcuts, older_plugins
 from provision.templating.lazy import finalize
 from provision.templating.purity import REPLACEMENTS
 from provision.templating.scope import Scope
@@ -248,7 +247,7 @@ def _load_in_turn(loaders: Any) -> None:
 
 
 def _add_import_path(site: Path) -> None:
-    allow_older_ansible()
+    older_plugins.allow()
     # Append the folder, so that provision keeps its own versions of shared dependencies.
     if str(site) not in sys.path:
         sys.path.append(str(site))
