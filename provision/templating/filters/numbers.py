@@ -77,7 +77,11 @@ def human_to_bytes(size: Any, default_unit: str | None = None, isbits: bool = Fa
 
 def to_datetime(value: str, format: str = "%Y-%m-%d %H:%M:%S") -> datetime:
     """Parse a date and time. The result has a time zone only if the format contains one."""
-    return datetime.strptime(str(value), format)  # noqa: DTZ007 - the format may contain a time zone
+    text, directives = str(value), set(re.findall(r"%[-_0^#EO]*(.)", format))
+    # Python 3.15 refuses a day without a year, for which earlier releases took 1900.
+    if directives & set("de") and not directives & set("YyGcxFD"):
+        text, format = f"{text} 1900", f"{format} %Y"
+    return datetime.strptime(text, format)  # noqa: DTZ007 - the format may contain a time zone
 
 
 def strftime(string_format: str, second: Any = None, utc: bool = False) -> str:

@@ -96,6 +96,8 @@ RAW: dict[str, Any] = {
         ("{{ 1500 | human_readable(isbits=true) }}", "1.46 Kb"),
         ("{{ 1500000 | human_readable(unit='K') }}", "1464.84 KB"),
         ("{{ 12 | human_readable }}", "12.00 Bytes"),
+        ("{{ 'Jan 5 10:00' | to_datetime('%b %d %H:%M') | string }}", "1900-01-05 10:00:00"),
+        ("{{ '24-03-05' | to_datetime('%y-%m-%d') | string }}", "2024-03-05 00:00:00"),
         ("{{ '1.5G' | human_to_bytes }}", 1610612736),
         ("{{ '10 MB' | human_to_bytes }}", 10485760),
         ("{{ '10' | human_to_bytes }}", 10),
