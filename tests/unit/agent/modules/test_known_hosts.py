@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-ONE = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOne="
-TWO = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAITwo="
+ONE = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOne"
+TWO = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAITwo"
 RSA = "ssh-rsa AAAAB3NzaC1yc2E="
 
 
