@@ -46,9 +46,9 @@ class Runner:
             for file in sorted((site / folder / "plugins" / kind).glob("[!_]*.py"))
         }
 
-    def libraries(self) -> Path:
-        """Return a folder for ``PYTHONPATH`` that has the ``LIBRARIES``."""
-        return ansible_venv.libraries(LIBRARIES, newest=self.newest)
+    def libraries(self, tool: str = "ansible") -> Path:
+        """Return a folder for ``PYTHONPATH`` that has the ``LIBRARIES`` for a tool's Python."""
+        return ansible_venv.libraries(LIBRARIES, newest=self.newest or tool == "provision")
 
     @property
     def project(self) -> Path:

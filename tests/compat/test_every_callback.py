@@ -160,7 +160,7 @@ def run_plugins(runner: Runner, tool: str, names: list[str]) -> tuple[dict[str, 
     variables = {
         "ANSIBLE_CALLBACKS_ENABLED": ",".join(names),
         "ANSIBLE_STDOUT_CALLBACK": "community.general.null",
-        "PYTHONPATH": str(runner.libraries()),
+        "PYTHONPATH": str(runner.libraries(tool)),
     }
     with ExitStack() as stack:
         servers = {name: stack.enter_context(server_for(name)) for name in names}
