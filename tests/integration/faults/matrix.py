@@ -310,8 +310,9 @@ THREE_MANAGERS = {
         incidents.OLD_ADDRESS,
         first="does not have its cluster address",
     ),
+    # The copy can take the original's place in Raft. The original is then the one that has to join.
     "a clone of a Consul server": Case(
-        incidents.CLONED_CONSUL, "machine.identity", first="has the Consul ID of"
+        incidents.CLONED_CONSUL, "machine.identity", first="has the Consul ID of", blamed=(2, 3)
     ),
     "a clone of a manager": Case(
         incidents.CLONED_SWARM, "machine.identity", first="has the swarm ID of"
