@@ -2,10 +2,20 @@
 
 from __future__ import annotations
 
+from ipaddress import ip_address
+
 
 def bracket(host: str) -> str:
     """Return a host as it stands in a URL or in front of a colon."""
     return f"[{host}]" if ":" in host and not host.startswith("[") else host
+
+
+def canonical(host: str) -> str:
+    """Return an IP address in its shortest form, and a name unchanged."""
+    try:
+        return str(ip_address(host.strip()))
+    except ValueError:
+        return host
 
 
 def join(host: str, port: int | str) -> str:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import ip_address
 from typing import Any
 
+from provision import hostport
 from provision.access import ports, repairs
 from provision.access.swarm import info_of
 from provision.access.view import ClusterView, Finding, Node
@@ -61,19 +61,12 @@ def _findings(view: ClusterView, node: Node) -> Iterator[Finding]:
     days = port.get("days")
     if days is not None and days < WARN_DAYS:
         yield Finding(node.name, f"has a Docker certificate that {expiry(days)}", repair=renew)
-    certified = [_canonical(str(name)) for name in port.get("names", ())]
-    if days is not None and _canonical(node.address) not in certified:
+    # OpenSSL writes out the zeros of IPv6.
+    certified = [hostport.canonical(str(name)) for name in port.get("names", ())]
+    if days is not None and hostport.canonical(node.address) not in certified:
         names = ", ".join(certified) or "no name"
         problem = f"has a Docker certificate for {names} instead of {node.address}"
         yield Finding(node.name, problem, repair=renew)
-
-
-def _canonical(name: str) -> str:
-    """Return an IP address in its shortest form. OpenSSL writes out the zeros of IPv6."""
-    try:
-        return str(ip_address(name.strip()))
-    except ValueError:
-        return name
 
 
 def expiry(days: float) -> str:

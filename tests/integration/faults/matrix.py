@@ -314,8 +314,9 @@ THREE_MANAGERS = {
     "a clone of a Consul server": Case(
         incidents.CLONED_CONSUL, "machine.identity", first="has the Consul ID of", blamed=(2, 3)
     ),
+    # The copy's network agent evicts that of the original, which then needs a restart.
     "a clone of a manager": Case(
-        incidents.CLONED_SWARM, "machine.identity", first="has the swarm ID of"
+        incidents.CLONED_SWARM, "machine.identity", first="has the swarm ID of", blamed=(2, 3)
     ),
     "another gossip key": Case(incidents.OTHER_KEY, "machine.identity", first="another gossip key"),
     "a hung containerd": Case(

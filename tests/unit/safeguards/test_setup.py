@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from provision.access import repairs
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import steps as machine_steps
@@ -186,6 +187,13 @@ def test_an_unforeseen_restart_of_docker_has_the_lock(lab, line, monkeypatch):
     with lab.at("'begin'", lambda: locks.append(lab.swarm.names("configs"))):
         lab.run(line)
     assert (locks, lab.swarm.names("configs")) == ([["provision-lock-cluster"]], [])
+
+
+def test_a_dry_run_of_bootstrap_names_a_node_that_is_cut_off(lab, monkeypatch):
+    assert "to repair" not in lab.run("bootstrap --check")
+    cut_off = [network_agents.CutOff(lab[2].name, "is cut off", repair=repairs.BOOTSTRAP)]
+    monkeypatch.setattr(network_agents, "gossip", SimpleNamespace(findings=lambda _: cut_off))
+    assert f"to repair: {lab[2].name} is cut off" in lab.run("bootstrap --check")
 
 
 @pytest.mark.parametrize("line", ["plan", "up -C"])

@@ -129,7 +129,7 @@ def _complete_swarm(
         expected = of_restart(snapshot.survey, without_rules)
         yield steps.RepairForwarding(attempt, faults, expected=expected)
     cut_off = [name for name in snapshot.restarting if snapshot.swarm_state(name) != "error"]
-    yield steps.ResumeServices(attempt, expected=of_restart(snapshot.survey, cut_off))
+    yield steps.ResumeServices(attempt, cut_off, expected=of_restart(snapshot.survey, cut_off))
 
 
 def _is_first(snapshot: BootstrapSnapshot, declaration: Declaration) -> bool:

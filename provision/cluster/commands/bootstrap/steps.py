@@ -206,8 +206,14 @@ class RepairForwarding(BootstrapStep):
 
 @dataclass(frozen=True, slots=True)
 class ResumeServices(BootstrapStep):
+    cut_off: Sequence[str] = ()
+
     def describe(self) -> str:
         return "repair overlay networks, and let services run where their data is"
+
+    def details(self) -> Sequence[str]:
+        names = self.cut_off if self.attempt.check else ()
+        return [f"to repair: {name} is cut off from the overlay networks" for name in names]
 
     def apply(self, operation: Operation) -> None:
         overlay_repair.repair_networks(operation)
