@@ -16,7 +16,7 @@ _HEADINGS = {"Common options": ("--check", "--drain-managers", "--extra-vars", "
 
 
 @click.command("bootstrap", cls=SectionedCommand, headings=_HEADINGS)
-@click.argument("what", type=click.Choice(["consul", "swarm", "both"]), default="both")
+@click.argument("part", type=click.Choice(["consul", "swarm", "both"]), default="both")
 @click.option("--check", is_flag=True, help="Show what would change, without changing it.")
 @click.option(
     "--insecure-consul/--secure-consul",
@@ -46,7 +46,7 @@ _HEADINGS = {"Common options": ("--check", "--drain-managers", "--extra-vars", "
 def command(
     ctx: click.Context,
     /,
-    what: str,
+    part: str,
     check: bool,
     extra_vars: tuple[str, ...],
     skip_network_check: bool = False,
@@ -88,7 +88,7 @@ def command(
         bootstrap(
             settings(ctx).workspace,
             settings(ctx).cluster,
-            ("consul", "swarm") if what == "both" else (what,),
+            ("consul", "swarm") if part == "both" else (part,),
             output=output,
             declared=switches,
             project=project,

@@ -34,7 +34,7 @@ def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         (["up", "--nodes", "many"], "not a valid integer"),
         (["--cluster", "Not_A_Name!", "up"], "Not_A_Name!"),
         (["bootstrap"], "provision up"),
-        (["bootstrap", "nomad"], "'WHAT': 'nomad' is not one of 'consul'"),
+        (["bootstrap", "nomad"], "'PART': 'nomad' is not one of 'consul'"),
         (["deploy", "example", "wbe"], "did you mean 'web'?"),
         (["deploy", "rm", "shop", ""], "name is empty"),
         (["verify"], "provision up"),
