@@ -156,7 +156,7 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
         owner = owners.get(addresses[unknown])
         if owner and unknown in alive:
             yield Finding(owner, f"is a Consul member under the name {unknown}")
-        elif owner and owner in alive:
+        elif owner and (owner in alive or owner in left):  # Its own name can stay left for a while.
             yield _former_name(owner, unknown)
         else:
             problem = "is a Consul member, but not in the inventory"

@@ -38,13 +38,20 @@ def follow_last_line(cluster):
 
 
 def set_file_aside(cluster):
-    """Run the only choice, and wait for the restart of Consul, which it only begins."""
+    """Run the only choice, and wait until Consul has restarted and has missed the other name."""
     follow_last_line(cluster)
     eventually(
         lambda: not cluster.sh(2, "systemctl list-jobs --no-legend consul.service").strip(),
         "Consul has restarted",
         timeout=200,
         interval=2,
+    )
+    eventually(
+        lambda: cluster.run("consul", "--management", "members", expect=None).stdout,
+        "the other name is no longer alive",
+        accept=lambda members: members and not re.search(r"^other +\S+ +alive", members, re.M),
+        timeout=120,
+        interval=3,
     )
 
 

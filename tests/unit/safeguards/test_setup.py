@@ -6,16 +6,20 @@ from types import SimpleNamespace
 import pytest
 
 from provision.access import repairs
+from provision.access.view import Finding
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.bootstrap import forming
 from provision.cluster.commands.up import steps as machine_steps
 from provision.cluster.executor import unfinished
 from provision.cluster.executor.cluster_lock import ClusterLock
 from provision.cluster.executor.other_project import OtherProject
 from provision.cluster.model.changes import Change, Effect
 from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.playbooks import PlaybookFailed
 from provision.cluster.up import up
 from provision.errors import UsageError
+from provision.runner.events import RunFinished
 from provision.verify.checks import network_agents
 
 
@@ -194,6 +198,23 @@ def test_a_dry_run_of_bootstrap_names_a_node_that_is_cut_off(lab, monkeypatch):
     cut_off = [network_agents.CutOff(lab[2].name, "is cut off", repair=repairs.BOOTSTRAP)]
     monkeypatch.setattr(network_agents, "gossip", SimpleNamespace(findings=lambda _: cut_off))
     assert f"to repair: {lab[2].name} is cut off" in lab.run("bootstrap --check")
+
+
+def test_a_failed_bootstrap_names_the_consul_member_that_causes_it(unformed, monkeypatch):
+    lab = unformed
+    lab.form(consul=True)
+
+    def fail(*_, **__):
+        run = RunFinished(recap={}, duration=0, exit_code=2)
+        raise PlaybookFailed("the playbook consul failed", run=run)
+
+    cause = Finding(lab[2].name, "has the address of a member", hint="remove it", is_cause=True)
+    findings = [cause, Finding(lab[2].name, "has left Consul")]
+    monkeypatch.setattr(forming, "run_playbooks", fail)
+    monkeypatch.setattr(forming.consul, "members", SimpleNamespace(findings=lambda _: findings))
+    output = lab.run("bootstrap consul", code=2)
+    assert f"warning: bootstrap cannot repair this: {cause}" in output
+    assert "has left Consul" not in output
 
 
 @pytest.mark.parametrize("line", ["plan", "up -C"])

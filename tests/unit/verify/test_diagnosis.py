@@ -145,6 +145,15 @@ def test_a_failed_member_at_the_address_of_a_node_is_removed_first():
     assert status.next_step[0].endswith("force-leave -prune -- other")
 
 
+def test_a_failed_member_is_no_stranger_while_the_node_at_its_address_is_listed_as_left():
+    list_member(api := healthy(), "other", status=4)
+    api.bodies["/v1/agent/members"][2]["Status"] = 3
+    status = status_of(api)
+    (head,) = heads(status)
+    assert head.startswith("n3 has the address of the failed Consul member other")
+    assert status.next_step[0].endswith("force-leave -prune -- other")
+
+
 def test_a_server_that_has_left_at_the_address_of_a_server_is_removed_first():
     list_member(api := healthy(), "other", status=3)
     peers = api.bodies["/v1/operator/raft/configuration"]["Servers"]

@@ -26,7 +26,7 @@ from provision.errors import MachineError, ProvisionError, Unreachable, UsageErr
 from provision.notices import Notice
 from provision.report.command_output import PhaseOutput
 from provision.runner.events import Event, HostFinished, RunFinished, Subscriber
-from provision.terminal import quantity
+from provision.terminal import clean, quantity
 from provision.threads import ThreadPool
 from provision.verify.checks import base, consul, registered
 from provision.verify.checks.base import Check
@@ -94,13 +94,17 @@ def form_consul(operation: Operation, attempt: Attempt, output: PhaseOutput) -> 
     repairs: list[Finding] = []
 
     def repair(failed: bool = False) -> None:
-        if not failed and not attempt.is_new:
-            view = operation.view
-            repairs.extend(reconcile(view, view.servers[0], check=attempt.check))
-            for line in summary(repairs):
-                output.progress(
-                    "", Notice.note(f"{'to repair' if attempt.check else 'repaired'}: {line}")
-                )
+        if attempt.is_new:
+            return
+        view = operation.view
+        if failed:
+            _name_causes(view, output)
+            return
+        repairs.extend(reconcile(view, view.servers[0], check=attempt.check))
+        for line in summary(repairs):
+            output.progress(
+                "", Notice.note(f"{'to repair' if attempt.check else 'repaired'}: {line}")
+            )
 
     try:
         _form(operation, attempt, output, "consul", repair, subscribers=[note_election])
@@ -114,6 +118,13 @@ def form_consul(operation: Operation, attempt: Attempt, output: PhaseOutput) -> 
         journal.CONSUL_JOIN.clear(operation.cluster.store)
     output.result = f"{_roles(operation, 'server', 'client')}, {output.changes}"
     output.result += f", {quantity(len(repairs), 'repair')}" if repairs else ""
+
+
+def _name_causes(view: ClusterView, output: PhaseOutput) -> None:
+    """Name the members that keep a node out. The playbook only says that its wait has ended."""
+    for finding in consul.members.findings(view):
+        if finding.is_cause:
+            output.progress("", clean(Notice.warning(f"bootstrap cannot repair this: {finding}")))
 
 
 def join_consul(operation: Operation, attempt: Attempt, output: PhaseOutput) -> None:
