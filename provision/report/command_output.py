@@ -284,7 +284,8 @@ class PhaseOutput:
         if self.result:
             self.lines.append(Line(str(self.row()), "failed" if failed else "ok"))
         if self._list_changes:
-            for task, hosts in self._changes.items():
+            for task, changed in self._changes.items():
+                hosts = list(dict.fromkeys(changed))  # Several tasks can have the same name.
                 ordered = sorted(hosts, key=self._position) if self._has_many_hosts else hosts
                 nodes = grouping.names(ordered, complete=self._output.verbosity > 0)
                 self.lines.append(Line(f"     {clean(task)}: {nodes}", "changed"))

@@ -180,6 +180,8 @@ def _restart(operation: Operation, trouble: Trouble, paths: Sequence[str]) -> No
         operation.view.call(
             node, begin, {"node": "", "tasks": []}, [], action="prepare its restart"
         )
+    if trouble.program == "docker" and trouble.is_off:
+        operation.progress(Notice.note(f"{node.name}: starting Docker, which does not run"))
     arguments = trouble.program, addresses, list(trouble.files), list(paths), trouble.reason
     for note in operation.view.call(node, health.restart, *arguments, action="repair its files"):
         operation.progress(clean(Notice.warning(f"{node.name}: a damaged file was {note}")))

@@ -132,6 +132,15 @@ def test_dry_runs_list_the_tasks_that_would_change_something() -> None:
     assert logged_lines(act) == [" ✓ Consul             1 change", "     web : Install: n1"]
 
 
+def test_a_task_that_runs_twice_lists_its_node_once() -> None:
+    def act(output: CommandOutput) -> None:
+        with output.phase("Consul", list_changes=True) as phase:
+            play(phase, Status.CHANGED)
+            play(phase, Status.CHANGED)
+
+    assert logged_lines(act) == ["     web : Install: n1"]
+
+
 def test_phases_that_run_at_the_same_time_are_written_in_order() -> None:
     def act(output: CommandOutput) -> None:
         first, second = output.phase("Consul"), output.phase("Swarm")

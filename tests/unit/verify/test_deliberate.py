@@ -110,6 +110,19 @@ def test_no_command_is_advised_or_run_against_a_mask(monkeypatch):
     assert started == [NODES[1]]
 
 
+def test_the_start_of_a_stopped_docker_is_reported(monkeypatch):
+    api, lines = healthy(), []
+    api.overrides["n2", "survey"] = {"dockerd": {"folder": "/swarm", "is_off": True}}
+    api.bodies["restart"] = []
+    cluster = SimpleNamespace(endpoints={"n2": SimpleNamespace(listen_address="")})
+    view = ClusterView(NODES, api)
+    monkeypatch.setattr(repair, "setting", lambda *_: None)
+    repair.start_failed(
+        SimpleNamespace(view=view, cluster=cluster, progress=lines.append), "docker"
+    )
+    assert lines == ["note: n2: starting Docker, which does not run"]
+
+
 def test_only_installed_packages_count_as_held(tmp_path):
     (tmp_path / "status").write_text(
         "Package: bash\nEssential: yes\nStatus: hold ok installed\n\n"
