@@ -420,3 +420,32 @@ def test_waits_last_equally_long_where_delays_are_whole_seconds(minor, delay):
     version = {"major": 2, "minor": minor}
     assert value("consul_seconds_per_retry", ansible_version=version) == delay
     assert value("consul_retries_per_second", ansible_version=version) * delay == 1
+
+
+@pytest.mark.parametrize(
+    ("own_status", "other_status", "is_joined"),
+    [
+        ({}, {}, True),
+        ({"leader": "10.0.0.2:8300"}, {}, False),
+        ({"runs": False}, {}, False),
+        ({}, {"servers": ["n1", "n2", "n3"]}, False),
+        ({}, {"leader": ""}, False),
+    ],
+)
+def test_only_a_running_server_that_the_others_miss_is_reconnected(
+    own_status, other_status, is_joined
+):
+    (task,) = named_tasks("consul", "stage.yml", "Reconnect a server that has joined only itself")
+    own = {"host": "n1", "runs": True, "leader": "", "servers": ["n1"]} | own_status
+    other = {"host": "n2", "leader": "10.0.0.2:8300", "servers": ["n2", "n3"]} | other_status
+    state = {
+        "consul_stage": 3,
+        "consul_stages": [3],
+        "consul_status": own,
+        "consul_statuses": [own, other],
+        "condition": "{{ " + " and ".join(f"({part})" for part in task["when"]) + " }}",
+        "delegate": task["delegate_to"],
+    }
+    assert value("condition", **state) == is_joined
+    if is_joined:
+        assert value("delegate", **state) == "n2"

@@ -15,6 +15,7 @@ import pytest
 
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.consul.queries import assert_consul_is_healthy, kv
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.cluster,
@@ -89,6 +90,30 @@ def test_bootstrap_repairs_an_agent_that_others_list_as_leaving(lab: CommandLine
     lab.on(3, f"sleep 3; iptables -w -D {rule}")
     lab.run("bootstrap", "consul")
     assert "leaving" not in lab.run("consul", "members").stdout
+
+
+@pytest.mark.parametrize("number", [1, 2])
+def test_bootstrap_reconnects_a_server_that_has_joined_only_itself(lab, number):
+    """A server starts after a long outage, before it can reach the others."""
+    rule = "OUTPUT ! -o lo -p tcp --dport 8301 -j REJECT"
+    lab.on(number, "systemctl stop consul")
+    eventually(
+        lambda: lab.run("consul", "--node", lab.node(3), "members").stdout,
+        "the others list the server as left",
+        accept=re.compile(rf"^{lab.node(number)} +\S+ +left", re.MULTILINE).search,
+        timeout=180,
+        interval=3,
+    )
+    lab.on(number, f"iptables -w -I {rule}; systemctl start --no-block consul")
+    this_run = "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value consul)"
+    eventually(
+        lambda: "Join cluster completed" in lab.on(number, f"journalctl {this_run}"),
+        "the server has stopped trying to join",
+        interval=2,
+    )
+    lab.on(number, f"iptables -w -D {rule}")
+    lab.run("bootstrap", "consul")
+    assert_consul_is_healthy(lab)
 
 
 def test_a_lost_quorum_is_recovered_only_after_confirmation(lab: CommandLine) -> None:
