@@ -79,7 +79,14 @@ class Patient(CommandLine):
             self(shlex.join(words + ["--yes"] * (words[0] == "recover")), expect=None)
 
     def run_last_line(self):
-        status = json.loads(self.run("status", "--json", expect=2).stdout)
+        # A task that keeps failing counts as running for a moment after each start.
+        status = eventually(
+            lambda: json.loads(self.run("status", "--json", expect=None).stdout),
+            "status reports the fault",
+            accept=lambda status: not status["healthy"],
+            timeout=30,
+            interval=1,
+        )
         self.execute(shlex.split(status["next"]))
 
     def choose(self, purpose):
