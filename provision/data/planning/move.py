@@ -121,7 +121,7 @@ def _plan_existing_copy(group: Group, home: Home, node: str) -> DataPlan:
     if stays:  # Recording the home restarts nothing.
         return DataPlan([SetHomes(group.members, labels={}), Start(group.members)])
     question = f"Restart {group.names} with the copy on {node}?"
-    return DataPlan(group.restart_on(node, []), question=question, terminal_only=True)
+    return DataPlan(group.restart_on(node, []), question=question)
 
 
 def _move(
