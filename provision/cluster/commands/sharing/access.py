@@ -26,7 +26,7 @@ from provision.cluster.steps.operation import (
     ConsulOperation,
     Operation,
 )
-from provision.cluster.steps.step import Step, with_approval
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.look import look
 from provision.cluster.swarm import credentials, expected_restarts
 from provision.cluster.swarm.after_restart import interrupted
@@ -83,8 +83,7 @@ def grant(
         grants = Grants(execution.store)
         is_trusted = grants.require_valid(person, ssh_keys) or grants.has_spare
         update = _update(execution, restarts=not is_trusted)
-        actions = [_Grant(person, ssh_keys), update, _CheckGrant(person)]
-        return with_approval(actions, terminal_only=True)
+        return [_Grant(person, ssh_keys), update, _CheckGrant(person)]
 
     result: AccessChange = execute(
         workspace, name, plan, progress=progress, subscribers=subscribers
@@ -123,8 +122,7 @@ def revoke(
         update = _update(execution, restarts=True)
         if rotate and not update.silent:  # Otherwise, this run ends before the rotation.
             _warn_unless_rotatable(execution, person)
-        actions = [_Revoke(old), update, _EndRevocation(old, rotate)]
-        return with_approval(actions, terminal_only=True)
+        return [_Revoke(old), update, _EndRevocation(old, rotate)]
 
     result: AccessChange = execute(
         workspace, name, plan, progress=progress, subscribers=subscribers

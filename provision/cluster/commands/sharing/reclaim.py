@@ -106,7 +106,7 @@ def reclaim(
         return [
             _TakeOwnership(", ".join(names), identity, findings, question=question),
             _RegainConsul(findings),
-            _RegainDocker(findings, expected=restarts, terminal_only=True),
+            _RegainDocker(findings, expected=restarts),
         ]
 
     reclaimed: Cluster = execute(workspace, name, plan, consent=consent, progress=progress)
