@@ -250,7 +250,7 @@ def _planned(
     steps = [_Resuming(step, pinned) for step in plan.steps]
     if steps:  # What concerns the whole plan is shown with its first step.
         steps[0] = replace(steps[0], expected=overall, notes=plan.notes)
-    return with_approval(steps, clean(plan.question), terminal_only=plan.terminal_only)
+    return with_approval(steps, clean(plan.question))
 
 
 @dataclass(frozen=True)
