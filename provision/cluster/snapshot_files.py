@@ -20,8 +20,9 @@ from pathlib import Path
 
 from provision import __version__, whole_file
 from provision.errors import DataError, Location, UsageError, did_you_mean
+from provision.machines import state
 from provision.machines.driver import SavedDisks
-from provision.machines.store import ClusterStore
+from provision.machines.store import ClusterState, ClusterStore
 
 FORMAT = 1
 
@@ -88,20 +89,42 @@ def read(store: ClusterStore, name: str) -> SavedCluster:
             hint=did_you_mean(name, existing) or "run `provision snapshot ls` to see the others",
         )
     folder = store.directory / _FOLDER / name
-    at = Location(str(folder / _RECORD))
     try:
         record = json.loads((folder / _RECORD).read_bytes())
         if record["format"] > FORMAT:
-            message = f"a later version has written the snapshot '{name}'"
-            raise DataError(message, at=at, hint="upgrade provision")
+            raise _later_format(name, folder / _RECORD)
         identity, created, version = (str(record[key]) for key in ("id", "created", "version"))
         return SavedCluster(name, folder, identity, created, version, tuple(record["machines"]))
     except (OSError, ValueError, LookupError, TypeError) as error:
-        raise DataError(
-            f"the snapshot '{name}' is damaged: {error}",
-            at=at,
-            hint=f"run `provision snapshot rm {name}`",
-        ) from None
+        raise damaged(name, folder / _RECORD, error) from None
+
+
+def read_state(store: ClusterStore, saved: SavedCluster) -> ClusterState:
+    """Return the saved state. Raises DataError unless ``restore_directory`` has all it needs."""
+    folder = saved.folder / "cluster"
+    state_file = folder / store.state_file.name
+    try:
+        for path in filter(Path.is_file, folder.rglob("*")):
+            path.read_bytes()
+        (folder / store.private_key.name).stat()
+        return state.load(state_file.read_text(encoding="utf-8"))
+    except state.StateVersionError:
+        raise _later_format(saved.name, state_file) from None
+    except (OSError, ValueError) as error:
+        raise damaged(saved.name, folder, error) from None
+
+
+def damaged(name: str, path: Path, reason: object) -> DataError:
+    return DataError(
+        f"the snapshot '{name}' is damaged: {reason}",
+        at=Location(str(path)),
+        hint=f"run `provision snapshot rm {name}`",
+    )
+
+
+def _later_format(name: str, path: Path) -> DataError:
+    message = f"a later version has written the snapshot '{name}'"
+    return DataError(message, at=Location(str(path)), hint="upgrade provision")
 
 
 def begin(store: ClusterStore, name: str, machines: tuple[str, ...]) -> SavedCluster:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from provision import grouping, whole_file
 from provision.cluster import servers, snapshot_files
-from provision.cluster.cluster import Cluster
+from provision.cluster.cluster import Cluster, stored_declaration
 from provision.cluster.connections.each_machine import on_each_machine, raise_failures
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.changes import Effect, Kind, Verb
@@ -21,7 +21,7 @@ from provision.cluster.steps.phases import Phase
 from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey import owner
 from provision.cluster.survey.look import look
-from provision.errors import UsageError
+from provision.errors import DataError, UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.driver import INCOMPLETE, MachineState, Progress, SavingDriver
 from provision.report.command_output import CommandOutput
@@ -82,7 +82,7 @@ def restore(
         present = execution.cluster
         saved = snapshot_files.read(execution.store, name)
         _require_created(present)
-        _driver(present).check_disks(present.spec, saved.machines, saved.disks)
+        _require_usable(present, saved)
         marks = look(present, execution.sessions, parts=["owner"], skip=execution.stopped)
         owner.refuse_replaced_home(present, marks)
         existing = [machine.name for machine in present.driver.machines(present.spec)]
@@ -230,6 +230,19 @@ def _require_created(cluster: Cluster) -> None:
             hint="use `provision cluster backup`, or the snapshots of the servers' provider",
         )
     _driver(cluster)
+
+
+def _require_usable(present: Cluster, saved: SavedCluster) -> None:
+    """Raise an error if a restore would fail after it has destroyed the present machines."""
+    state = snapshot_files.read_state(present.store, saved)
+    try:
+        declared = stored_declaration(present.store, state).specs()
+    except DataError as error:
+        raise snapshot_files.damaged(saved.name, saved.folder, error.__cause__) from None
+    if unknown := set(saved.machines) - {spec.name for spec in declared}:
+        reason = f"its state has no machine {min(unknown)}"
+        raise snapshot_files.damaged(saved.name, saved.folder, reason)
+    _driver(present).check_disks(present.spec, saved.machines, saved.disks)
 
 
 def _complete_machines(cluster: Cluster) -> tuple[str, ...]:

@@ -241,7 +241,6 @@ class DockerDriver:
 
     def check_disks(self, cluster: ClusterSpec, names: Sequence[str], saved: SavedDisks) -> None:
         snapshots.check(self._engine, names, saved)
-        snapshots.stop_copying(self._engine, saved)  # It would keep the volumes in use.
 
     def restore_disk(self, cluster: ClusterSpec, spec: MachineSpec, saved: SavedDisks) -> Endpoint:
         volumes.renew(self._engine, cluster, spec)

@@ -20,6 +20,8 @@ WORKSPACE = "provision.workspace"
 MACHINE = "provision.machine"
 INDEX = "provision.index"
 VERSION = "provision.version"
+COPYING = "provision.snapshot.copying"
+"""Marks a container that copies volumes to or from a snapshot, whose ID is the value."""
 
 
 def owner_labels(cluster: ClusterSpec) -> dict[str, str]:

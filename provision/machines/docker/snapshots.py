@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from provision.errors import MachineError
-from provision.machines.docker import boot
+from provision.machines.docker import boot, volumes
 from provision.machines.docker.engine import Engine, docker_errors
-from provision.machines.docker.labels import CLUSTER, machine_name
+from provision.machines.docker.labels import CLUSTER, COPYING, machine_name
 from provision.machines.docker.node import VOLUMES, volume_names
 from provision.machines.driver import ClusterSpec, SavedDisks
 from provision.threads import ThreadPool
@@ -23,7 +23,6 @@ FIRST_IMAGE = "provision.snapshot.first-image"
 
 _SNAPSHOT = "provision.snapshot"
 _OWNER = "provision.snapshot.owner"
-_COPYING = "provision.snapshot.copying"
 
 # Docker empties these three files in each new container, and shows its own ones from outside.
 _ETC = "/var/lib/provision/saved-etc"
@@ -95,10 +94,9 @@ def finish_restore(engine: Engine, cluster: ClusterSpec, machine: str) -> None:
 def remove(engine: Engine, saved: SavedDisks) -> None:
     """Remove a snapshot. The files that a restored machine still uses go with that machine."""
     of_snapshot = {"label": f"{_SNAPSHOT}={saved.identity}"}
-    stop_copying(engine, saved)
     with docker_errors("remove the snapshot's disks"):
         for volume in engine.client.volumes.list(filters=of_snapshot):
-            volume.remove()
+            volumes.remove_volume(engine, volume)
         for image in engine.client.images.list(f"{REPOSITORY}:{saved.identity}-*"):
             for tag in image.tags:
                 engine.client.images.remove(tag, force=True)
@@ -111,16 +109,6 @@ def remove_unused_images(engine: Engine, cluster: ClusterSpec) -> None:
             of_cluster = {"label": f"{_OWNER}={cluster.identity}", "dangling": True}
             if engine.client.api.images(filters=of_cluster, quiet=True):
                 engine.client.images.prune(of_cluster)
-
-
-def stop_copying(engine: Engine, saved: SavedDisks) -> None:
-    """Remove the containers that copy files for a command that was killed."""
-    label = f"{_COPYING}={saved.identity}"
-    with docker_errors("stop an earlier copy of a snapshot"):
-        for container in engine.client.containers.list(
-            all=True, filters={"label": label}, ignore_removed=True
-        ):
-            container.remove(force=True)
 
 
 @contextlib.contextmanager
@@ -157,7 +145,7 @@ def _copy(engine: Engine, instance: str, machine: str, saved: SavedDisks, script
                 f"{_volume_of(saved, machine)}:/saved",
                 *(f"{volume}:/node/{folder}" for volume, folder in mounts.items()),
             ],
-            labels={CLUSTER: "", _COPYING: saved.identity},  # The image has the node's labels.
+            labels={CLUSTER: "", COPYING: saved.identity},  # The image has the node's labels.
             network_mode="none",
             userns_mode="host",
             cap_add=["SYS_ADMIN"],  # Docker's layers have attributes in the namespace "trusted".

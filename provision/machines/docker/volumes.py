@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 
 from provision.machines.docker.engine import Engine, docker_errors
-from provision.machines.docker.labels import CLUSTER, MACHINE, require_owner
+from provision.machines.docker.labels import CLUSTER, COPYING, MACHINE, require_owner
 from provision.machines.docker.node import labels, volume_names
 from provision.machines.driver import ClusterSpec, MachineSpec
 
@@ -48,7 +48,7 @@ def ensure(engine: Engine, cluster: ClusterSpec, spec: MachineSpec) -> None:
 def remove(engine: Engine, cluster: ClusterSpec, machine: str) -> None:
     """Remove a machine's volumes, if they exist."""
     for volume in _machine_volumes(engine, cluster, machine):
-        _remove(volume)
+        remove_volume(engine, volume)
 
 
 def remove_orphans(engine: Engine, cluster: ClusterSpec, machines: Collection[str]) -> None:
@@ -62,7 +62,19 @@ def remove_orphans(engine: Engine, cluster: ClusterSpec, machines: Collection[st
     for volume in orphans:
         require_owner("volume", str(volume.name), volume.attrs["Labels"], cluster)
     for volume in orphans:
-        _remove(volume)
+        remove_volume(engine, volume)
+
+
+def remove_volume(engine: Engine, volume: Volume) -> None:
+    """Remove a volume, and first the containers in which a killed command was copying it."""
+    from docker.errors import NotFound
+
+    filters = {"label": COPYING, "volume": str(volume.name)}
+    with docker_errors(f"remove volume {volume.name}"):
+        for copier in engine.client.containers.list(all=True, filters=filters, ignore_removed=True):
+            copier.remove(force=True, v=True)
+        with contextlib.suppress(NotFound):  # Another process has removed it.
+            volume.remove()
 
 
 def _machine_volumes(engine: Engine, cluster: ClusterSpec, machine: str) -> Iterator[Volume]:
@@ -76,11 +88,3 @@ def _machine_volumes(engine: Engine, cluster: ClusterSpec, machine: str) -> Iter
                 continue
         require_owner("volume", name, volume.attrs.get("Labels"), cluster)
         yield volume
-
-
-def _remove(volume: Volume) -> None:
-    from docker.errors import NotFound
-
-    # NotFound: another process has removed it.
-    with docker_errors(f"remove volume {volume.name}"), contextlib.suppress(NotFound):
-        volume.remove()

@@ -73,9 +73,8 @@ def save(
 def check(names: Sequence[str], source: Path) -> None:
     """Raise MachineError if a file of the snapshot or the box below a disk is missing."""
     for name in names:
-        parts = ("volumes/*.img", "saved/*.vbox")
-        if not any(path for pattern in parts for path in (source / name).glob(pattern)):
-            raise MachineError(f"{source / name} has no disk", hint="remove this snapshot")
+        if lacking := _lacking_part(name, source):
+            raise MachineError(f"{source / name} has no {lacking}", hint="remove this snapshot")
         for note in (source / name).glob("volumes/*.box"):
             box = note.read_text(encoding="utf-8")
             if not succeeds([*virsh(), "vol-info", box]):
@@ -85,9 +84,31 @@ def check(names: Sequence[str], source: Path) -> None:
                 )
 
 
+def _lacking_part(name: str, source: Path) -> str | None:
+    """Name a part that the restore of a machine needs, and that the snapshot lacks."""
+    try:
+        names = [entry["name"] for entry in _saved_shape(source)["machines"]]
+    except OSError, ValueError, LookupError, TypeError:
+        names = []
+    copy = source / name
+    has_volume = any(file.stat().st_size for file in copy.glob("volumes/*.img"))
+    has_clone = (copy / "saved" / "saved.vbox").exists() and any(copy.glob("saved/**/*.v[dm]*"))
+    parts = {
+        "disk": has_volume or has_clone,
+        "entry in shape.json": name in names,
+        "host keys": (copy / "keys").exists(),
+        "records of Vagrant": any(copy.glob("records/*")),
+    }
+    return next((part for part, is_present in parts.items() if not is_present), None)
+
+
+def _saved_shape(source: Path) -> Any:
+    return json.loads((source / "shape.json").read_text(encoding="utf-8"))
+
+
 def add_settings(folder: ShapeFolder, name: str, source: Path) -> None:
     """Let the Vagrantfile know a saved machine again."""
-    saved = json.loads((source / "shape.json").read_text(encoding="utf-8"))
+    saved = _saved_shape(source)
     others = (folder.read() or {}).get("machines", [])
     entries = {entry["name"]: entry for entry in others}
     entries[name] = next(entry for entry in saved["machines"] if entry["name"] == name)

@@ -12,6 +12,7 @@ import time
 import pytest
 
 from provision.machines.docker.engine import Engine
+from provision.machines.docker.labels import COPYING, IDENTITY
 
 pytestmark = [pytest.mark.long, pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
@@ -67,11 +68,27 @@ def test_an_interrupted_restore_is_repeated_and_brings_a_removed_node_back(clust
     cluster.verify()
 
 
+def kill_while_copying(cluster):
+    def copiers():
+        labels = [COPYING, f"{IDENTITY}={(cluster.state / 'id').read_text().strip()}"]
+        return Engine().client.api.containers(all=True, filters={"label": labels})
+
+    kill_when(cluster, copiers, "snapshot", "save", "killed")
+    assert copiers()
+
+
+def test_a_restore_works_after_a_save_was_killed_while_it_copied(cluster):
+    kill_while_copying(cluster)
+    cluster.run("snapshot", "restore", "formed", "--yes")
+    assert cluster.on(3, f"cat {VOLUME}/row") == "old\n"
+
+
 def test_down_removes_the_snapshots_of_restored_machines_too(cluster):
     identity = (cluster.state / "id").read_text().strip()
     cluster.run("snapshot", "save", "again")
     cluster.run("snapshot", "rm", "formed")
     assert saved_parts(identity)
+    kill_while_copying(cluster)
     result = cluster.run("down", "--yes")
     assert "removed snapshot again" in result.stdout + result.stderr
     assert not saved_parts(identity)

@@ -74,6 +74,28 @@ def test_a_snapshot_that_has_lost_a_disk_destroys_nothing(saved):
     assert saved.machines["lab-db"].read("row") == "new"
 
 
+@pytest.mark.parametrize(
+    ("file", "edit", "message"),
+    [
+        ("state.json", None, "is damaged"),
+        ("id_ed25519", None, "is damaged"),
+        ("state.json", lambda text: text[:40], "is damaged"),
+        ("state.json", lambda text: text.replace("lab-proxy", "lab-other"), "no machine lab-proxy"),
+        ("state.json", lambda text: json.dumps(json.loads(text) | {"declaration": {}}), "damaged"),
+        ("state.json", lambda text: json.dumps(json.loads(text) | {"version": 99}), "a later"),
+    ],
+)
+def test_a_snapshot_with_unusable_files_destroys_nothing(saved, file, edit, message):
+    path = snapshot_files.read(saved.store, "first").folder / "cluster" / file
+    if edit:
+        path.write_text(edit(path.read_text()))
+    else:
+        path.unlink()
+    saved.refuse("snapshot restore first --yes", message, 4)
+    assert saved.machines["lab-db"].read("row") == "new"
+    saved.run("up")
+
+
 @pytest.mark.parametrize("event", ["destroy lab-proxy", "create lab-db"])
 def test_an_interrupted_restore_blocks_other_changes_until_it_is_repeated(saved, event):
     with saved.at(event):
