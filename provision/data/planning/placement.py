@@ -27,7 +27,6 @@ class DataPlan:
     steps: Sequence[Step[Operation]]
     notes: Sequence[str] = ()
     question: str = ""
-    terminal_only: bool = False
 
 
 def data_effect(verb: Verb, source: str, node: str, details: str) -> Effect:
