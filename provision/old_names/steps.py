@@ -49,7 +49,6 @@ def function_step(
     effects: Sequence[Effect] = (),
     details: Sequence[str] = (),
     question: str = "",
-    terminal_only: bool = False,
     *,
     look_again: Callable[[], Sequence[Effect]] = tuple,
     dry_run: Callable[[], Any] | None = None,
@@ -57,7 +56,7 @@ def function_step(
 ) -> FunctionStep:
     """Take the arguments of the earlier ``Step``."""
     step = FunctionStep(description, run, look_again, expected=effects, notes=details, **properties)
-    step = replace(step, question=question, terminal_only=terminal_only)
+    step = replace(step, question=question)
     return with_dry_run(step, dry_run) if dry_run else step
 
 
@@ -67,9 +66,7 @@ def with_dry_run(step: FunctionStep, dry_run: Callable[[], Any]) -> FunctionStep
     return _CheckableFunctionStep(**values)
 
 
-def bound(
-    step: Step[Context], context: Context, question: str = "", *, terminal_only: bool = False
-) -> FunctionStep:
+def bound(step: Step[Context], context: Context, question: str = "") -> FunctionStep:
     """Return a step that needs no context. It keeps its own rule for approval, if it has one."""
     is_checkable = isinstance(step, CheckableStep)
     run: Callable[..., Any] = partial(step.run, context)
@@ -79,7 +76,6 @@ def bound(
         step.effects(),
         list(map(clean, step.details())),
         question or step.question,
-        terminal_only or step.terminal_only,
         look_again=partial(step.look_again, context),
         dry_run=partial(run, check=True) if is_checkable else None,
         reach=step.reach,

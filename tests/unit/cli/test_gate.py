@@ -128,10 +128,11 @@ def test_the_argument_check_of_earlier_releases_starts_a_dry_run_that_returns(st
     assert not caller.current().check
 
 
-def test_new_questions_appear_only_on_a_terminal():
+def test_a_loss_needs_consent_with_and_without_a_terminal():
     loss = Effect("delete", "volume", "cache", loses_data=True)
-    step, lines = function_step("stop", lambda: "stopped", [loss], terminal_only=True), []
-    assert carry_out([step], Consent(show=lines.append)) == "stopped"
+    step, lines = function_step("stop", lambda: "stopped", [loss]), []
+    with pytest.raises(UsageError, match="would delete data"):
+        carry_out([step], Consent(show=lines.append))
     carry_out([step], Consent(prompt=lines.append))
     assert lines == [str(loss), "This deletes data for good: volume cache. Continue?"]
     with pytest.raises(UsageError, match="nothing was changed"):
