@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from provision.cli.context import Settings
-from provision.cli.operation import confirm
 from provision.cluster.cluster import stored_declaration
 from provision.cluster.model.declaration import Declaration, no_servers_error
 from provision.cluster.project.project_file import FILE, ProjectFile
@@ -72,24 +70,6 @@ def applicable_project(common: Settings, options: Mapping[str, Any]) -> ProjectF
         return replace(like(common.file, path, options), folder=Path.cwd())
     # The servers of the command line replace those of provision.yaml.
     return replace(common.project, machines=path, servers=() if servers else common.project.servers)
-
-
-def confirm_other_clusters_servers(common: Settings, options: Mapping[str, Any]) -> None:
-    """Ask on a terminal before a forgotten --create turns a rehearsal into an adoption."""
-    if options.get("create") or options.get("rehearse"):
-        return
-    if common.yes or not (sys.stdin and sys.stdin.isatty()):
-        return
-    if not options["servers"] or common.cluster == common.default:
-        return
-    inventories = [text for text in options["servers"] if Path(text).exists()]
-    declared = [text for text in inventories if common.file.names_inventory(text)]
-    if declared and ClusterStore(common.workspace, common.cluster).read() is None:
-        confirm(
-            f"{FILE} declares {declared[0]} for cluster '{common.default}', and only --create "
-            f"makes new machines.\nAdopt its real servers into cluster '{common.cluster}'?",
-            yes=False,
-        )
 
 
 def only_inventory(texts: tuple[str, ...] | list[str]) -> str:

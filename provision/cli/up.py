@@ -62,9 +62,10 @@ def command(ctx: click.Context, /, **options: Any) -> None:
       provision up hosts.ini              # use the servers of an inventory
       provision up hosts.ini --create     # create test machines from it
 
-    SERVER is an existing server, written as [user@]host[:port], or an Ansible inventory. Later
-    commands also use the inventory's groups and variables. With --create, the variables
-    machine_cpus, machine_memory, machine_disk and machine_release describe each new machine.
+    SERVER is an existing server, written as [user@]host[:port], or an Ansible inventory. This
+    command lists new servers and their unknown host keys, and asks or needs --yes. Later commands
+    also use the inventory's groups and variables. With --create, the variables machine_cpus,
+    machine_memory, machine_disk and machine_release describe each new machine.
 
     Run this command again to continue after an interruption, or to change the cluster. `provision
     plan` shows the changes first.
@@ -80,16 +81,12 @@ def command(ctx: click.Context, /, **options: Any) -> None:
 def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
     """Create or update the selected cluster, given the values of the command's options."""
     from provision.cli.console import open_output
-    from provision.cli.machine_source import confirm_other_clusters_servers
     from provision.cluster.up import up
 
     name, options = settings(ctx).cluster, dict(values)
     yes, delete_volumes = options.pop("yes"), options.pop("delete_volumes")
     baked, timeout = options.pop("baked", True), options.pop("timeout")
     check = settings(ctx).check
-
-    if not (yes or check):
-        confirm_other_clusters_servers(settings(ctx), options)
 
     with open_output(ctx) as output:
         request, arguments = up_arguments(ctx, options)

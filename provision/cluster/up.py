@@ -53,8 +53,8 @@ def up(
         baked: whether new container nodes start from a baked image.
         project: a ``provision.yaml``. Its variables are stored if the command succeeds.
         variables: extra variables of the playbooks, for this command only.
-        approve: called once with a plan that removes or demotes nodes, before anything changes.
-            It raises an error to refuse the plan.
+        approve: called once with a plan that adopts existing servers, or removes or demotes nodes,
+            before anything changes. It raises an error to refuse the plan.
         wait: seconds to wait until the tasks of a removed node run on other nodes.
         consent: is asked about the effects of such a plan, and about any loss of a volume in use.
             Without it, ``approve`` must accept the plan, and no such volume may be lost.

@@ -30,6 +30,7 @@ _KEY = re.compile(r"\s((?:ssh|ecdsa|sk)-[\w@.-]+) (AAAA[A-Za-z0-9+/]+=*)")
 _ENTRY = re.compile(r"^debug3: record_hostkey: found (.*)key type \S+ in file (.*):(\d+)$", re.M)
 _OFFENDING = re.compile(r"^Offending \S+ key in (.*):(\d+)$", re.M)
 _CHANGED_NAME = re.compile(r"ost key for (\S+) has changed")
+_STRICT = ("true", "yes")
 _REFUSED = "\nHost key verification failed."
 _DANGER = "it was reinstalled or is another server, or somebody is intercepting the connection"
 _COMPARE = "compare the fingerprint with the server's own (`ssh-keygen -lf` on its console)"
@@ -52,7 +53,8 @@ class Contact:
 def first_contact(ssh: UserSsh, command: str = "true", *, pinned: Sequence[str] = ()) -> Contact:
     """Check a server's key against the user's ``known_hosts``, and run a command there.
 
-    An unknown key is accepted, unless the user has set ``StrictHostKeyChecking yes``.
+    An unknown key is returned for the user to approve, unless the user has set
+    ``StrictHostKeyChecking yes``. No file changes.
 
     Parameters:
         pinned: the keys that the server had earlier. An unknown key must be one of them.
@@ -89,19 +91,6 @@ def _not_pinned(ssh: UserSsh, shown: str, pinned: Sequence[str]) -> MachineError
         hint=f"run `{ssh}`, {_COMPARE}, and accept it only if they agree; then run this command "
         "again",
     )
-
-
-def remember(ssh: UserSsh, key: str) -> None:
-    """Let ssh add a server's key to the user's ``known_hosts``. This does not log in."""
-    kind = key.partition(" ")[0]
-    attempt = ssh.attempt(
-        "true",
-        "StrictHostKeyChecking=accept-new",
-        f"HostKeyAlgorithms={_ALGORITHMS.get(kind, kind)}",
-        "PreferredAuthentications=none",
-    )
-    if attempt.shown_key and attempt.shown_key[1] != fingerprint(key):
-        raise _two_keys(ssh, fingerprint(key), attempt.shown_key[1])
 
 
 def pinned_attempt(ssh: UserSsh, keys: Sequence[str], command: str = "true") -> Attempt:
@@ -169,7 +158,7 @@ def _refuse_unless_new(ssh: UserSsh, attempt: Attempt) -> None:
         hint = f"renew its host certificate, or {accept}"
     elif "host key is known for" not in attempt.log:
         message, hint = f"{shown}, which ssh refuses", f"run `{ssh}` to see why"
-    elif ssh.settings().get("stricthostkeychecking", [""])[0] in ("true", "yes"):
+    elif ssh.settings().get("stricthostkeychecking", [""])[0] in _STRICT:
         message = f"{shown}, which is not in your known_hosts, and StrictHostKeyChecking is yes"
         hint = f"{_COMPARE}; if they agree, add the key to your known_hosts"
     else:
@@ -242,7 +231,26 @@ def _contact_without_ssh(ssh: UserSsh) -> Contact:
             host=ssh.name,
             hint=f"{_COMPARE}; if they agree, correct that line",
         )
+    checking = _checking_without_ssh(ssh)
+    if not same and checking.lower() in _STRICT:
+        raise MachineError(
+            f"{place(endpoint)} has the host key {fingerprint(key)}, which is not in your "
+            "known_hosts, and StrictHostKeyChecking is yes; nothing was sent to it",
+            host=ssh.name,
+            hint=f"{_COMPARE}; if they agree, add the key to your known_hosts",
+        )
     return Contact(key, bool(same))
+
+
+def _checking_without_ssh(ssh: UserSsh) -> str:
+    """Return the user's ``StrictHostKeyChecking`` as Paramiko reads it, or "" if it is not set."""
+    from paramiko import ConfigParseError, SSHConfig
+
+    with suppress(OSError, ValueError, ConfigParseError):  # The login reports a damaged file.
+        text = (Path.home() / ".ssh" / "config").read_text(encoding="utf-8", errors="replace")
+        settings = SSHConfig.from_text(text).lookup(ssh.destination.host)
+        return settings.get("stricthostkeychecking", "")
+    return ""
 
 
 def _read_without_ssh(ssh: UserSsh) -> str:

@@ -8,6 +8,7 @@ import shlex
 import socket
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from provision.errors import (
     MachineError,
@@ -46,7 +47,19 @@ _DIALED = re.compile(r"^debug1: Connecting to \S+ \[(\S+)\] port", re.M)
 _IS_PRIVILEGED = """sh -c '[ "$(id -u)" = 0 ] || sudo -n true'"""
 
 
-def find_server(spec: MachineSpec, stored: Endpoint | None, progress: Progress) -> Endpoint:
+@dataclasses.dataclass(frozen=True, slots=True)
+class FoundServer:
+    """How to reach a server.
+
+    Parameters:
+        has_unknown_key: neither ``known_hosts``, nor the cluster, nor an option has its host key.
+    """
+
+    endpoint: Endpoint
+    has_unknown_key: bool = False
+
+
+def find_server(spec: MachineSpec, stored: Endpoint | None, progress: Progress) -> FoundServer:
     """Return how to reach a server. This connects only for what neither argument tells.
 
     Raises:
@@ -56,20 +69,21 @@ def find_server(spec: MachineSpec, stored: Endpoint | None, progress: Progress) 
     ssh = _with_stored_defaults(ssh_of(spec), spec, stored)
     may_try_root = stored is None and _has_default_user(ssh, spec)
     command = _IS_PRIVILEGED if may_try_root else "true"
-    keys, attempt = _pin(ssh, spec, stored, command, progress)
+    keys, attempt, is_unknown = _pin(ssh, spec, stored, command, progress)
     if may_try_root:
         ssh, attempt = _choose_user(ssh, keys, attempt)
     server = dataclasses.replace(ssh.endpoint(), host_keys=keys)
     # A server that moved keeps its key, and a reinstalled one keeps its address.
     is_same = stored and (_same_address(stored, server) or set(keys) & set(stored.host_keys))
     kept = stored if stored and is_same else server
-    return dataclasses.replace(
+    endpoint = dataclasses.replace(
         server,
         cluster_address=spec.options.get("cluster-address")
         or kept.cluster_address
         or _local_address(ssh, spec, server, attempt),
         listen_address=spec.options.get("listen-address", kept.listen_address),
     )
+    return FoundServer(endpoint, is_unknown)
 
 
 def ssh_of(spec: MachineSpec) -> UserSsh:
@@ -128,29 +142,33 @@ def _same_address(first: Endpoint, second: Endpoint) -> bool:
     return (first.address, first.port) == (second.address, second.port)
 
 
+class _Pin(NamedTuple):
+    """The host keys to pin, and the login that was needed to find them, if any."""
+
+    keys: tuple[str, ...]
+    attempt: Attempt | None = None
+    is_unknown: bool = False
+
+
 def _pin(
     ssh: UserSsh, spec: MachineSpec, stored: Endpoint | None, command: str, progress: Progress
-) -> tuple[tuple[str, ...], Attempt | None]:
-    """Return the host keys to pin, and the login with ``command`` if one was needed for that."""
+) -> _Pin:
     keys = tuple(stored.host_keys) if stored else ()
     if given := " ".join(spec.options.get("host-key", "").split()[:2]):
-        return (keys if given in keys else (given,)), None
+        return _Pin(keys if given in keys else (given,))
     if expected := spec.options.get("fingerprint"):
         if f"SHA256:{expected.removeprefix('SHA256:')}" in map(fingerprint, keys):
-            return keys, None
-        key, attempt, remark = host_keys.key_with(ssh, expected), None, "as expected"
-    elif stored and keys:
+            return _Pin(keys)
+        key = host_keys.key_with(ssh, expected)
+        note = f"host key {key.split()[0]} {fingerprint(key)} (as expected)"
+        progress(spec.name, Notice.note(note))
+        return _Pin((key,))
+    if stored and keys:
         if not _same_address(stored, ssh.endpoint()):
             _require_same_key(ssh, stored)
-        return keys, None
-    else:
-        contact = host_keys.first_contact(ssh, command)
-        key, attempt = contact.key, contact.attempt
-        if contact.is_known:
-            return (key,), attempt
-        remark = "pinned on first use; compare it with the server's"
-    progress(spec.name, Notice.note(f"host key {key.split()[0]} {fingerprint(key)} ({remark})"))
-    return (key,), attempt
+        return _Pin(keys)
+    contact = host_keys.first_contact(ssh, command)
+    return _Pin((contact.key,), contact.attempt, is_unknown=not contact.is_known)
 
 
 def _require_same_key(ssh: UserSsh, stored: Endpoint) -> None:

@@ -26,11 +26,18 @@ from provision.machines.driver import (
     Progress,
 )
 from provision.machines.places import SERVERS_FILE
-from provision.machines.server_options import MACHINE_OPTIONS, find_server, route, ssh_of
-from provision.machines.ssh_greeting import ssh_problem
+from provision.machines.server_options import (
+    MACHINE_OPTIONS,
+    FoundServer,
+    find_server,
+    route,
+    ssh_of,
+)
+from provision.machines.ssh_greeting import fingerprint, ssh_problem
 from provision.machines.ssh_login import UserSsh, place
 from provision.machines.state import add_destination, load_endpoint
 from provision.machines.store import rename_hint
+from provision.notices import Notice
 from provision.threads import ThreadPool
 
 __all__ = ["MACHINE_OPTIONS", "StaticDriver"]
@@ -82,11 +89,17 @@ class StaticDriver:
         Raises:
             MachineError: see ``find``.
         """
-        endpoint = self.find(cluster, spec, progress)
+        server = self.find(cluster, spec, progress)
+        endpoint = server.endpoint
+        if server.has_unknown_key:
+            key = endpoint.host_keys[0]
+            remark = "pinned on first use; compare it with the server's"
+            note = f"host key {key.split()[0]} {fingerprint(key)} ({remark})"
+            progress(spec.name, Notice.note(note))
         self._write(cluster, spec.name, (spec.index, endpoint))
         return endpoint
 
-    def find(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
+    def find(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> FoundServer:
         """Return how to reach a server, with its host key. This stores nothing.
 
         Raises:

@@ -18,18 +18,23 @@ def provision(
     expect: int | None = 0,
     timeout: float = 900,
     env: Mapping[str, str] | None = None,
+    adopts: bool = True,
 ) -> subprocess.CompletedProcess[str]:
     """Run a command without a terminal. If its exit code is unexpected, fail with its output.
 
     Parameters:
         expect: the expected exit code; None accepts any.
         env: variables to add to this process's environment.
+        adopts: if the command needs confirmation to adopt servers, follow its hint and add --yes.
     """
     # The command stores its clusters in this folder.
     (folder / ".provision").mkdir(mode=0o700, exist_ok=True)
     environment = {**os.environ, "NO_COLOR": "1", **(env or {})}
     command = with_software(arguments, folder / ".provision")
     result = forked.run(command, cwd=folder, env=environment, timeout=timeout)
+    needs_yes = result.returncode == 2 and "use --yes to confirm it" in result.stderr
+    if adopts and needs_yes and "will be adopted: existing server" in result.stdout:
+        result = forked.run([*command, "--yes"], cwd=folder, env=environment, timeout=timeout)
     if expect is not None:
         assert result.returncode == expect, (
             f"provision {' '.join(arguments)}: exit code {result.returncode}, not {expect}\n"

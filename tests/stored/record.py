@@ -251,7 +251,7 @@ def record_server(release: Release) -> None:
     endpoint = state["machines"][NODE]["endpoint"]
     key = shutil.copy(endpoint["key_file"], ROOT / "server-key")
     login = ("--ip", endpoint["address"], "--ssh-user", endpoint["user"], "--ssh-key", key)
-    settings = ("--engine-label", "tier=db", "--tls-san", "db.example", "--keep-hostname")
+    settings = ("--engine-label", "tier=db", "--tls-san", "db.example", "--keep-hostname", "--yes")
     release.run("static", "machine", "create", "--driver", "static", *login, *settings, "db")
     release.keep("static")
 

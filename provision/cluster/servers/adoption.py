@@ -8,6 +8,7 @@ from contextlib import suppress
 from provision.cluster.cluster import Cluster, NoSuchCluster
 from provision.cluster.connections.each_machine import on_each_machine
 from provision.cluster.model.declaration import DeclaredNode
+from provision.cluster.servers.new_servers import NewServers
 from provision.errors import DataError, ProvisionError, UsageError
 from provision.machines.driver import ClusterSpec, Endpoint, Progress
 from provision.machines.server_options import route, ssh_of
@@ -79,9 +80,9 @@ def _renamed_error(cluster: Cluster, member: str, name: str, endpoint: Endpoint)
     )
 
 
-def find_new(
+def find_new_servers(
     cluster: Cluster, spec: ClusterSpec, progress: Progress
-) -> tuple[dict[str, Endpoint], dict[str, ProvisionError]]:
+) -> tuple[NewServers, dict[str, ProvisionError]]:
     """Return how to reach each server that is not adopted yet, and the errors of the others.
 
     This stores nothing.
@@ -91,18 +92,18 @@ def find_new(
     """
     specs = {node.name: node.spec() for node in cluster.declaration.servers}
     new_names = [name for name in specs if name not in cluster.endpoints]
-    driver, endpoints = StaticDriver(), {}
+    driver, found = StaticDriver(), {}
     if new_names:
         _refuse_renamed(cluster, new_names)
         driver.prepare(spec, list(specs.values()), progress)
 
     def find(name: str) -> None:
-        endpoints[name] = driver.find(spec, specs[name], progress)
+        found[name] = driver.find(spec, specs[name], progress)
 
     failures = on_each_machine(new_names, find)
-    new = {name: endpoints[name] for name in new_names if name in endpoints}
+    new = NewServers({name: found[name] for name in new_names if name in found})
     checked = {name: cluster.endpoints[name] for name in specs if name in cluster.endpoints}
-    for name, endpoint in new.items():
+    for name, endpoint in new.endpoints.items():
         for other, theirs in checked.items():
             if not _is_same_server(theirs, endpoint):
                 continue
@@ -114,3 +115,11 @@ def find_new(
             )
         checked[name] = endpoint
     return new, failures
+
+
+def find_new(
+    cluster: Cluster, spec: ClusterSpec, progress: Progress
+) -> tuple[dict[str, Endpoint], dict[str, ProvisionError]]:
+    """Like ``find_new_servers``, with only the endpoints."""
+    new, failures = find_new_servers(cluster, spec, progress)
+    return new.endpoints, failures

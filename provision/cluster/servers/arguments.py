@@ -60,7 +60,7 @@ def read_servers(
             of an inventory. A server given as a destination is named after its host name, unless
             it is written as ``NAME=destination``. A host from an inventory keeps its name.
         store: the cluster that gets the servers. A key that is not in the user's ``known_hosts``
-            is added there only if this is given, and the cluster has pinned no other one.
+            is refused if the cluster has pinned another one.
 
     Raises:
         UsageError: an argument is neither a destination nor an inventory, or two servers have the
@@ -230,8 +230,7 @@ def _visit(text: str, server: Destination, pinned: Mapping[str, Endpoint] | None
         keys = list(pinned[name].host_keys) if name in pinned else []
         if keys and contact.key not in keys:
             contact = host_keys.first_contact(ssh, pinned=keys)  # Its key may be of another type.
-        host_keys.remember(ssh, contact.key)
-    if contact.is_known or pinned is not None:  # This option replaces a pinned key.
+    if contact.is_known:  # This option replaces a pinned key.
         options["host-key"] = contact.key
     return _Server(_node(name, options), text, contact.key)
 

@@ -16,6 +16,7 @@ from provision.machines.driver import ClusterSpec, MachineSpec, MachineState
 from provision.machines.registry import choose_driver, driver_names, get_driver
 from provision.machines.ssh_greeting import fingerprint
 from provision.machines.static import StaticDriver
+from tests.ssh_home import ssh_home
 
 
 @pytest.fixture
@@ -53,6 +54,23 @@ def spec(port: int, **options: str) -> MachineSpec:
     return MachineSpec(
         "db-1", 101, options={"address": "127.0.0.1", "port": str(port), "user": "ops", **options}
     )
+
+
+@pytest.mark.parametrize("has_ssh", [True, False])
+def test_strict_settings_refuse_an_unknown_key(
+    cluster: ClusterSpec,
+    server: tuple[int, str],
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    has_ssh: bool,
+) -> None:
+    monkeypatch.setattr("provision.machines.host_keys.is_installed", lambda: has_ssh)
+    with ssh_home(tmp_path / "home") as home:
+        home.configure("StrictHostKeyChecking yes")
+        with pytest.raises(MachineError, match="StrictHostKeyChecking is yes"):
+            StaticDriver().create(cluster, spec(server[0]), print)
+        home.trust(f"[127.0.0.1]:{server[0]}", server[1])
+        assert not StaticDriver().find(cluster, spec(server[0]), print).has_unknown_key
 
 
 def test_a_server_is_pinned_on_first_use(cluster: ClusterSpec, server: tuple[int, str]) -> None:

@@ -33,7 +33,7 @@ from provision.cluster.model.request import default_managers
 from provision.cluster.nodes.creation import drivers_view
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
-from provision.cluster.servers import find_new
+from provision.cluster.servers import NewServers, ShownServers, find_new_servers
 from provision.cluster.steps import ownership
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
@@ -84,12 +84,17 @@ def reclaim(
         MachineError: a node does not answer, or a step failed.
     """
     project = project or ProjectFile()
+    shown = ShownServers()
 
     def plan(execution: Execution) -> list[Step[Operation]]:
         execution.cleanup.enter_context(linked(execution.store))
         cluster, identity = _find(execution.store, servers, driver_options or {}, project)
         cluster.use_settings(project, variables)
-        survey = _preview(cluster, execution.sessions, execution.progress)
+        new, failures = find_new_servers(cluster, drivers_view(cluster), execution.progress)
+        raise_failures(failures, "cannot be reclaimed")
+        shown.require_same(new)
+        survey = _preview(cluster, execution.sessions, new)
+        keys = [f"{node} has the unknown host key {key}" for node, key in new.unknown_keys.items()]
         names = cluster.declaration.names
         restarts = expected_restarts.restarts(survey, everywhere=True)
         unknown = [name for name in names if name not in survey.nodes]
@@ -104,7 +109,9 @@ def reclaim(
         execution.context = operation.reporting_to(progress, subscribers)
         findings = _Findings()
         return [
-            _TakeOwnership(", ".join(names), identity, findings, question=question),
+            _TakeOwnership(
+                ", ".join(names), identity, findings, new, question=question, notes=keys
+            ),
             _RegainConsul(findings),
             _RegainDocker(findings, expected=restarts),
         ]
@@ -126,6 +133,7 @@ class _TakeOwnership(Step[Operation]):
     names: str
     identity: str
     findings: _Findings
+    new_servers: NewServers
 
     reach = Reach.OWNERSHIP
 
@@ -154,7 +162,7 @@ class _TakeOwnership(Step[Operation]):
         if identity:  # The driver accepts only containers with this ID.
             store.write_file(store.identity_file, f"{identity}\n")
         try:
-            survey = _connect(cluster, sessions, progress)
+            survey = _connect(cluster, sessions, self.new_servers, progress)
         except (MachineError, Unreachable) as error:
             if has_state:  # All other commands point here, and this one needs every stored node.
                 error.hint = (
@@ -241,12 +249,10 @@ class _RegainDocker(Step[Operation]):
         return cluster
 
 
-def _preview(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Survey:
+def _preview(cluster: Cluster, sessions: SessionPool, new: NewServers) -> Survey:
     """Survey the nodes that accept a login already, and raise the refusals that follow from it."""
-    new, failures = find_new(cluster, drivers_view(cluster), progress)
-    raise_failures(failures, "cannot be reclaimed")
     known = {n: e for n, e in cluster.endpoints.items() if not e.key_file or e.key_file.exists()}
-    preview = dataclasses.replace(cluster, endpoints=known | new)
+    preview = dataclasses.replace(cluster, endpoints=known | new.endpoints)
     survey = look(preview, sessions, parts=["engine", "owner"], new=preview.endpoints)
     _own_marks(cluster, survey)
     identities = {node.swarm.get("NodeID") for node in survey.nodes.values()} - {None, ""}
@@ -336,11 +342,13 @@ def _declared_image(image: str | None) -> str | None:
     return next((name for name in ALL_RELEASES if name in image and name != DEFAULT_RELEASE), None)
 
 
-def _connect(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Survey:
+def _connect(
+    cluster: Cluster, sessions: SessionPool, new: NewServers, progress: Progress
+) -> Survey:
     """Start the machines, log in to them, and return their survey. The state is not saved."""
     for node in cluster.declaration.nodes:
         if node.is_server and node.name not in cluster.endpoints:
-            endpoint = cluster.driver.create(cluster.spec, node.spec(), progress)
+            endpoint = cluster.driver.create(cluster.spec, new.pinned(node.spec()), progress)
         else:
             endpoint = cluster.driver.start(cluster.spec, node.name)
         cluster.endpoints[node.name] = endpoint

@@ -39,7 +39,7 @@ class Announce(SetupStep):
         output.heading(self._heading(cluster))
         if choice.reason:
             operation.progress(f"driver {choice.driver}: {choice.reason}")
-        if not plan.needs_approval:
+        if not self.proposal.is_shown:
             _announce(plan, output)
         _announce_addresses(plan, output)
         if choice.abandoned:
@@ -60,7 +60,7 @@ class Announce(SetupStep):
 
 
 def _announce(plan: UpPlan, output: CommandOutput) -> None:
-    """Show what a plan that needs no approval does to the things that users have brought."""
+    """Show what a plan that nobody has seen does to the things that users have brought."""
 
     def kind(change: Change) -> tuple[str, str]:
         pattern = grouping.pattern(change.details, change.node)
@@ -72,6 +72,8 @@ def _announce(plan: UpPlan, output: CommandOutput) -> None:
         if notice := _notice_of(change):
             message = grouping.with_others(notice.message, others)
             output.progress("", Notice(notice.severity, message))
+    for name, key in plan.new_servers.unknown_keys.items():
+        output.progress(name, Notice.note(f"trusting the unknown host key {key}"))
     for effect in plan.effects:
         severity = Severity.WARNING if effect.verb == Verb.STOP else Severity.NOTE
         output.progress("", Notice(severity, str(effect)))

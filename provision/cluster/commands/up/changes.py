@@ -10,6 +10,7 @@ from provision.cluster.commands.up import inventory_plan
 from provision.cluster.model.changes import Change, Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.model.shape import Shape
+from provision.cluster.servers import NewServers
 from provision.cluster.survey import effects, restart
 from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.model import Survey
@@ -34,6 +35,7 @@ class UpPlan:
         failures: the errors of the new servers that `up` would refuse.
         notes: the parts of the project's files that are not applied or not compared.
         rehearsal: the servers whose places the machines take, if the cluster is a rehearsal.
+        new_servers: the existing servers that become nodes.
     """
 
     old: Declaration | None
@@ -46,6 +48,7 @@ class UpPlan:
     failures: Mapping[str, ProvisionError] = field(default_factory=dict)
     notes: Sequence[str] = ()
     rehearsal: Rehearsal | None = None
+    new_servers: NewServers = field(default_factory=NewServers)
 
     @property
     def before(self) -> Shape | None:
@@ -63,9 +66,14 @@ class UpPlan:
         return any(change.verb in ("demote", "remove") for change in self.changes)
 
     @property
-    def needs_approval(self) -> bool:
+    def changes_members(self) -> bool:
         """Return whether nodes are reduced, or begin or cease to follow an inventory."""
         return self.reduces or bool(self.nodes(inventory_plan.APPLY))
+
+    @property
+    def needs_approval(self) -> bool:
+        """Return whether members change, or existing servers are adopted."""
+        return self.changes_members or bool(self.new_servers)
 
     def nodes(self, verb: str) -> list[str]:
         """Return the names of the nodes with this kind of change."""

@@ -57,6 +57,7 @@ def decide(snapshot: UpSnapshot) -> UpProposal:
         warnings=[*plan.warnings, *declared.warnings],
         notes=notes(cluster, present, declared.request.project, declared.rehearsal),
         rehearsal=declared.rehearsal,
+        new_servers=snapshot.new_servers,
     )
     specs = [_completed(spec, snapshot, preview) for spec in cluster.declaration.specs()]
     return UpProposal(plan, survey, cluster, present, declared.choice, specs, snapshot.failures)
@@ -76,9 +77,7 @@ def _changes_of_machines(snapshot: UpSnapshot, cluster: Cluster) -> UpPlan:
 
 def _completed(spec: MachineSpec, snapshot: UpSnapshot, preview: Cluster) -> MachineSpec:
     """Return a server's description with the host key and addresses that its driver stores."""
-    options = dict(spec.options)
-    if spec.name in snapshot.new_servers:
-        options["host-key"] = snapshot.new_servers[spec.name].host_keys[0]
+    options = dict(snapshot.new_servers.pinned(spec).options)
     endpoint = preview.endpoints.get(spec.name)
     if endpoint is not None and preview.declaration.node(spec.name).is_server:
         options["cluster-address"] = endpoint.cluster_address

@@ -45,11 +45,11 @@ def observe_cluster(
         with hint_at_smaller_machines(cluster.declaration, has_machines=declared.has_machines):
             resize.require_capacity(cluster, machines, declared.options)
 
-    new_servers, failures = servers.find_new(cluster, drivers_view(cluster), progress)
+    new_servers, failures = servers.find_new_servers(cluster, drivers_view(cluster), progress)
     snapshot = UpSnapshot(declared, Survey(), machines, new_servers, failures)
     survey = _survey(snapshot, sessions, progress)
     if declared.request.install:
-        failures = failures | _silent_servers(cluster, survey, new_servers)
+        failures = failures | _silent_servers(cluster, survey, new_servers.endpoints)
     snapshot = replace(snapshot, survey=survey, failures=failures)
     if present is None:
         return snapshot
@@ -82,7 +82,7 @@ def consul_agents(cluster: Cluster, sessions: Sessions) -> ConsulAgents:
 
 def _survey(snapshot: UpSnapshot, sessions: Sessions, progress: Progress) -> Survey:
     """Survey the running nodes and the new servers that were found."""
-    cluster, new_servers = snapshot.declared.cluster, snapshot.new_servers
+    cluster, new_servers = snapshot.declared.cluster, snapshot.new_servers.endpoints
     running, stopped = split_by_state(cluster.endpoints, snapshot.machines)
     skip = {name: reason for name, reason in stopped.items() if name not in new_servers}
     skip |= {name: error.message for name, error in snapshot.failures.items()}

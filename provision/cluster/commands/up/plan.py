@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from provision import deprecation
 from provision.cluster.commands.up import inventory_plan
 from provision.cluster.commands.up.announcement import Announce
+from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.steps import (
@@ -34,10 +35,9 @@ Steps = Sequence[Step[Operation]]
 def plan(proposal: UpProposal, request: UpRequest) -> list[Step[Operation] | Phase]:
     """Return the phases as the terminal shows them. One without steps is left out there."""
     machines = Machines(proposal.specs)
-    question = "Continue?" if proposal.plan.needs_approval else ""
     is_rehearsal = proposal.cluster.declaration.is_rehearsal
     return [
-        Announce(proposal, question=question),
+        Announce(proposal, question=_question(proposal.plan), notes=_adoptions(proposal)),
         Phase("Leaving nodes", _remove_nodes(proposal), _departed(proposal)),
         Phase("Node image", _prepare_image(proposal, request, machines)),
         Phase("Machines", _create_machines(proposal, request, machines)),
@@ -51,6 +51,25 @@ def plan(proposal: UpProposal, request: UpRequest) -> list[Step[Operation] | Pha
         ),
         SaveSettings(proposal.plan, machines, is_installed=request.install),
     ]
+
+
+def _question(changes: UpPlan) -> str:
+    if changes.new_servers:
+        return changes.new_servers.question()
+    return "Continue?" if changes.needs_approval else ""
+
+
+def _adoptions(proposal: UpProposal) -> list[str]:
+    """Return what the user reads before the question about existing servers."""
+    changes = proposal.plan
+    if not (proposal.is_shown and changes.new_servers):
+        return []
+    lines = changes.new_servers.lines()
+    lines.append(f"`up` installs {changes.software} on each server, and restarts its Docker")
+    has_inventory = any(changes.new.node(name).inventory for name in changes.new_servers.found)
+    if has_inventory and changes.old is None:
+        lines.append("to try the inventory on new machines instead, add --rehearse --cluster NAME")
+    return lines
 
 
 def _remove_nodes(proposal: UpProposal) -> Steps:

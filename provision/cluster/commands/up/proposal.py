@@ -29,6 +29,7 @@ class UpProposal:
         departures: the steps that promote, demote and remove nodes of the saved cluster.
         versions: the record of what the nodes run, if software is to be installed.
         checked_plan: ``plan`` with what a dry run of the playbooks has found, if there was one.
+        is_shown: whether the user has got the plan for approval.
     """
 
     plan: UpPlan
@@ -41,6 +42,7 @@ class UpProposal:
     departures: Sequence[Step[Operation]] = ()
     versions: Record | None = None
     checked_plan: UpPlan | None = None
+    is_shown: bool = False
 
     @property
     def full_plan(self) -> UpPlan:

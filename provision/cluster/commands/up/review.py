@@ -1,4 +1,4 @@
-"""Show the plan of `up` for approval before nodes are removed, demoted or reconfigured."""
+"""Show the plan of `up` for approval before it adopts servers or changes the members."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from provision.cluster.commands.up.changes import UpPlan, with_changes
 from provision.cluster.commands.up.dry_run import with_dry_run
 from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.model.changes import Effect
+from provision.cluster.servers import ShownServers
 from provision.cluster.steps.consent import Consent
 from provision.errors import UsageError
 from provision.transport.pool import SessionPool
@@ -28,6 +29,8 @@ class Review:
         self._has_consent = consent is not None
         self._answers = consent or Consent(yes=approve is not None)
         self._plans: list[UpPlan] = []
+        self._servers = ShownServers()
+        self._has_shown = False
 
     @property
     def consent(self) -> Consent:
@@ -41,10 +44,11 @@ class Review:
 
         Raises:
             UsageError: the plan needs an approval that nobody can give.
+            MachineError: the new servers are not those of the first plan.
         """
         plan = snapshot.plan
-        was_approved = any(earlier.needs_approval for earlier in self._plans)
-        is_shown = check or (plan.needs_approval and not was_approved)
+        self._servers.require_same(plan.new_servers)
+        is_shown = check or (self._needs_review(plan) and not self._has_shown)
         if is_shown and install:
             plan = with_dry_run(snapshot, sessions)
         elif self._plans:  # The slow dry run is not repeated, but its restarts are still due.
@@ -53,14 +57,30 @@ class Review:
         if is_shown and self._approve:
             self._approve(plan)
         elif is_shown and not self._has_consent and not check:
-            raise UsageError(
-                f"this would {'remove or demote' if plan.reduces else 'reconfigure'} nodes",
-                hint="run `provision plan` to see which ones",
-            )
+            raise _unapproved(plan)
         self._plans.append(plan)
-        return replace(snapshot, checked_plan=plan)
+        self._has_shown |= is_shown
+        return replace(snapshot, checked_plan=plan, is_shown=self._has_shown)
+
+    def _needs_review(self, plan: UpPlan) -> bool:
+        """With --yes, ``Announce`` reports an adoption, which needs no slow dry run."""
+        has_agreed = self._has_consent and self._answers.yes
+        return plan.changes_members if has_agreed else plan.needs_approval
 
     def _show_effect(self, effect: Effect) -> None:
         """Leave effects that need no answer to ``Announce``, which shows them after the heading."""
-        if self._plans[-1].needs_approval or effect.loses_data:
+        if self._has_shown or effect.loses_data:
             self._answers.announce([effect])
+
+
+def _unapproved(plan: UpPlan) -> UsageError:
+    """Return the error for a program that has given neither ``approve`` nor ``consent``."""
+    if plan.new_servers:
+        return UsageError(
+            f"this would adopt these existing servers: {', '.join(plan.new_servers.found)}",
+            hint="pass `approve=lambda plan: None` to confirm it",
+        )
+    return UsageError(
+        f"this would {'remove or demote' if plan.reduces else 'reconfigure'} nodes",
+        hint="run `provision plan` to see which ones",
+    )

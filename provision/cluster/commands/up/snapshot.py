@@ -9,9 +9,10 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up.declare import DeclaredCluster
 from provision.cluster.commands.up.without_consul import ConsulAgents
 from provision.cluster.model.declaration import Declaration
+from provision.cluster.servers import NewServers
 from provision.cluster.survey.model import Survey
 from provision.errors import ProvisionError
-from provision.machines.driver import Endpoint, Machine
+from provision.machines.driver import Machine
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +34,7 @@ class UpSnapshot:
     declared: DeclaredCluster
     survey: Survey
     machines: Sequence[Machine] = ()
-    new_servers: Mapping[str, Endpoint] = field(default_factory=dict)
+    new_servers: NewServers = field(default_factory=NewServers)
     failures: Mapping[str, ProvisionError] = field(default_factory=dict)
     surviving_disks: Collection[str] = ()
     used_memory: Mapping[str, int | Exception] = field(default_factory=dict)
@@ -49,4 +50,4 @@ class UpSnapshot:
     def preview(self) -> Cluster:
         """Return a copy of the declared cluster that has the new servers too."""
         cluster = self.declared.cluster
-        return replace(cluster, endpoints={**cluster.endpoints, **self.new_servers})
+        return replace(cluster, endpoints={**cluster.endpoints, **self.new_servers.endpoints})

@@ -96,7 +96,8 @@ def shell(tmp_path_factory, files, servers):
 def test_every_command_does_what_the_page_says(shell, files, servers):
     for name, text in re.findall(r"(?ms)^```\w+\n# (\S+)\n(.*?)^```", WALK):
         (files / name).write_text(text)
-    shell(commands(WALK).replace("provision up", f"provision up {shlex.join(software.OPTIONS)}"))
+    up = f"provision up --yes {shlex.join(software.OPTIONS)}"
+    shell(commands(WALK).replace("provision up", up))
     for server in servers:
         assert "io.containerd.snapshotter" in server.run("docker info")
         assert is_open(server, 443) and not is_open(server, 8000)

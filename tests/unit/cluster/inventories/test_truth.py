@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 import json
 from dataclasses import replace
 from pathlib import Path
@@ -184,18 +183,6 @@ def test_only_the_shipped_roles_bring_the_clusters_settings_to_its_inventory(
     """
     monkeypatch.delenv("PROVISION_CLUSTER")
     assert run(["play", project.write("plays/site.yml", playbook)]) == 0
-
-
-def test_a_forgotten_create_gets_a_question_on_a_terminal(project, monkeypatch, capsys):
-    project.write("hosts.ini", "a ansible_host=127.0.0.1 ansible_port=1")
-    project.write("provision.yaml", "name: shop\nservers: [hosts.ini]")
-    answer = io.StringIO("n\n")
-    answer.isatty = lambda: True
-    monkeypatch.setattr("sys.stdin", answer)
-    assert run(["up", "hosts.ini"]) != 0
-    output = "".join(capsys.readouterr())
-    assert "Adopt its real servers into cluster 'lab'?" in output
-    assert "127.0.0.1" not in output
 
 
 def test_misspelled_names_get_a_warning(project):

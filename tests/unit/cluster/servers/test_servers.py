@@ -61,7 +61,7 @@ def adopted(folder: Path, name: str = "lab", **options: str) -> Cluster:
     """Return a cluster with the server ``db``. Its key is given, so that nothing connects."""
     options |= {"host-key": "ssh-ed25519 AAAA", "cluster-address": "127.0.0.1"}
     server = Named("db", 101, "static", options=options)
-    endpoint = find_server(MachineSpec("db", 101, options=options), None, print)
+    endpoint = find_server(MachineSpec("db", 101, options=options), None, print).endpoint
     shape = Shape(nodes=0, managers=1, named=[server])
     return static_cluster(folder, {"db": endpoint}, shape, name=name)
 
@@ -149,7 +149,9 @@ def test_a_server_keeps_the_defaults_with_which_it_was_adopted(home: SshHome) ->
     old = {"address": "127.0.0.1", "user": "root", "port": 22, "cluster_address": "127.0.0.2"}
     stored = load_endpoint(add_destination({**old, "host_keys": ["ssh-ed25519 AAAA"]}))
     assert (
-        find_server(MachineSpec("db", 101, options={"address": "127.0.0.1"}), stored, print)
+        find_server(
+            MachineSpec("db", 101, options={"address": "127.0.0.1"}), stored, print
+        ).endpoint
         == stored
     )
 

@@ -21,9 +21,11 @@ from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.model.shape import Shape
 from provision.cluster.nodes import resize
+from provision.cluster.servers import NewServers
 from provision.cluster.survey.model import NodeSurvey, Service, Survey
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint, Machine, MachineState
+from provision.machines.server_options import FoundServer
 from provision.transport.pool import SessionPool
 from tests.unit.cluster.static_cluster import static_cluster
 
@@ -70,7 +72,8 @@ def with_server(present: Cluster, host_name: str, **answer: Any) -> UpSnapshot:
     endpoint = Endpoint(
         "198.51.100.7", "root", host_keys=(HOST_KEY,), cluster_address="198.51.100.7"
     )
-    return replace(snapshot_of(present, node, named=[server]), new_servers={"db": endpoint})
+    new_servers = NewServers({"db": FoundServer(endpoint)})
+    return replace(snapshot_of(present, node, named=[server]), new_servers=new_servers)
 
 
 def test_a_node_of_another_cluster_is_refused(present: Cluster) -> None:
