@@ -30,17 +30,15 @@ class NewServers:
     @property
     def unknown_keys(self) -> dict[str, str]:
         """Return the type and fingerprint of each host key that nothing vouches for."""
-        keys = {n: s.endpoint.host_keys[0] for n, s in self.found.items() if s.has_unknown_key}
-        return {name: f"{key.split()[0]} {fingerprint(key)}" for name, key in keys.items()}
+        return {name: _key_of(s) for name, s in self.found.items() if s.has_unknown_key}
 
     def lines(self) -> list[str]:
         """Return a line for each server, which the user reads before the question."""
-        unknown_keys, lines = self.unknown_keys, []
-        for name, endpoint in self.endpoints.items():
-            line = f"will be adopted: existing server {name} ({endpoint.user} at {place(endpoint)})"
-            if name in unknown_keys:
-                line += f", with the unknown host key {unknown_keys[name]}"
-            lines.append(clean(line))
+        lines = []
+        for name, server in self.found.items():
+            login = f"{server.endpoint.user} at {place(server.endpoint)}"
+            key = f"{'unknown ' if server.has_unknown_key else ''}host key {_key_of(server)}"
+            lines.append(clean(f"will be adopted: existing server {name} ({login}), {key}"))
         return lines
 
     def question(self) -> str:
@@ -79,3 +77,8 @@ class ShownServers:
                 "have changed since the plan",
                 hint="run the same command again to see the new plan",
             )
+
+
+def _key_of(server: FoundServer) -> str:
+    key = server.endpoint.host_keys[0]
+    return f"{key.split()[0]} {fingerprint(key)}"

@@ -32,7 +32,8 @@ class UpPlan:
         variables: the old and new value of each variable that changes.
         addresses: the addresses of each existing server that answered.
         warnings: what users have to know about the addresses that this plan selects.
-        failures: the errors of the new servers that `up` would refuse.
+        failures: the errors for which `up` would refuse, by new server, or by "cluster NAME" for an
+            unmet requirement.
         notes: the parts of the project's files that are not applied or not compared.
         rehearsal: the servers whose places the machines take, if the cluster is a rehearsal.
         new_servers: the existing servers that become nodes.

@@ -1,7 +1,7 @@
 """Find out whether the changes that `up` proposes can be made. This changes nothing.
 
 These questions depend on the plan, such as which nodes leave, so the snapshot cannot answer them.
-`up` fails for an unmet requirement, and `provision plan` only warns of it.
+`up` fails for an unmet requirement. `provision plan` shows the plan first, and then fails too.
 """
 
 from __future__ import annotations
