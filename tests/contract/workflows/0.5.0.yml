@@ -20,7 +20,7 @@ readme and tutorial:
   - provision node ls
   - provision down
 servers:
-  - provision up root@SERVER1 root@SERVER2 root@SERVER3
+  - provision up --yes root@SERVER1 root@SERVER2 root@SERVER3
   - provision bootstrap swarm
   - provision verify
   - provision play site.yml -i inventory/
