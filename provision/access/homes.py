@@ -22,10 +22,12 @@ from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.cluster import sources as kinds
 from provision.agent.cluster.data import OPTIONS, UNREADABLE, examine
+from provision.agent.cluster.disk_notes import LATER_VERSION
 from provision.agent.cluster.open_files import hidden_from
 from provision.agent.cluster.survey.stored import may_hold_data
 from provision.agent.docker.engine_api import Engine
-from provision.errors import ProvisionError
+from provision.errors import DataError, ProvisionError
+from provision.terminal import clean
 
 RECORD = "provision.home"
 """The label of a config whose value is a ``Home`` as JSON."""
@@ -266,18 +268,28 @@ def find_copies(
 
     Parameters:
         options: see ``declared_options``. They reveal a shared device before its volume exists.
+
+    Raises:
+        DataError: the record of a source's disk has a later format.
     """
     copies = {}
+    later_formats = {}
     names = sorted(sources)
 
     def ask(node: Node) -> None:
         with suppress(ProvisionError, TypeError, AttributeError):  # no sudo, or a malformed answer
             answer = view.call(node, examine, names, measure, options, action="examine its data")
             own = {s: Copy(**row) for s, row in answer.items() if s in sources}
+            for copy in own.values():
+                if copy.path.startswith(f"{UNREADABLE}{LATER_VERSION}"):
+                    later_formats[node.name] = copy.path.removeprefix(UNREADABLE)
             if partly or not any(copy.is_unreadable for copy in own.values()):
                 copies[node.name] = own
 
     view.ask_each(view.nodes if sources else (), ask)
+    if later_formats:
+        name = min(later_formats)
+        raise DataError(clean(f"on {name}, {later_formats[name]}"), hint="upgrade provision")
     return {node.name: copies[node.name] for node in view.nodes if node.name in copies}
 
 

@@ -13,6 +13,8 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
+from provision.errors import DataError
+
 FORMAT = 1
 FORMAT_WITH_FOLDERS = 2
 RECORD = "provision.usage"
@@ -47,11 +49,21 @@ class Usage:
 
 
 def read_usage(configs: Iterable[Mapping[str, Any]]) -> dict[str, Usage]:
-    """Return the records among a swarm's configs, by stack."""
+    """Return the records among a swarm's configs, by stack.
+
+    Raises:
+        DataError: a record has a later format.
+    """
     records = {}
     for row in configs:
         with suppress(ValueError, LookupError, TypeError):
             fields = json.loads(row["Spec"]["Labels"][RECORD])
+            if fields["format"] > FORMAT_WITH_FOLDERS:
+                raise DataError(
+                    f"a later version of provision has written config {row['Spec']['Name']}: "
+                    f"format {fields['format']}",
+                    hint="upgrade provision",
+                )
             stack, nodes, files = fields["stack"], fields["nodes"], fields["files"]
             records[stack] = Usage(stack, nodes, files, fields.get("folders", {}))
     return records

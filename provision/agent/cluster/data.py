@@ -328,6 +328,8 @@ def unmark(sources: Sequence[str]) -> None:
     """Forget what is known about these copies, because their files are replaced."""
     for source in sources:
         place = locate(source)
+        if place.marks:
+            disk_notes.exists(place.marks)  # It refuses a later format before any change.
         for path in _marks(place):
             os.remove(path)
         if place.marks:

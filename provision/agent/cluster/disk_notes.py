@@ -17,6 +17,11 @@ from provision.agent.cluster.sources import is_in
 NOTE = "provision-disk"
 """The name of the file, beside the marks of a source, that has a ``_Note`` as JSON."""
 
+FORMAT = 1
+
+LATER_VERSION = "a later version of provision has written"
+"""How the error for a note with a later format begins."""
+
 BY_UUID = "/dev/disk/by-uuid"
 
 
@@ -31,7 +36,7 @@ class _Note(NamedTuple):
     mount: str
     uuid: str
     time: float
-    format: int = 1
+    format: int = FORMAT
 
 
 def write(notes: str, path: str, mount: str) -> None:
@@ -43,6 +48,7 @@ def write(notes: str, path: str, mount: str) -> None:
     if is_in(notes, mount):  # The marks vanish together with this disk.
         forget(notes)
         return
+    _read(notes)  # A note with a later format stays as it is.
     os.makedirs(notes, exist_ok=True)
     with open(f"{notes}/{NOTE}.new", "w", encoding="ascii") as file:
         json.dump(_Note(mount, _uuid(path), time.time())._asdict(), file)
@@ -52,6 +58,7 @@ def write(notes: str, path: str, mount: str) -> None:
 
 
 def forget(notes: str) -> None:
+    _read(notes)  # A note with a later format stays as it is.
     with suppress(FileNotFoundError):
         os.remove(f"{notes}/{NOTE}")
 
@@ -76,8 +83,18 @@ def missing_disk(notes: str, path: str, mounts: Collection[str]) -> str:
 
 
 def _read(notes: str) -> Optional[_Note]:
-    with suppress(FileNotFoundError, ValueError, TypeError), open(f"{notes}/{NOTE}", "rb") as file:
-        return _Note(**json.load(file))
+    """Return a source's note, or None if it is missing or damaged.
+
+    Raises:
+        OSError: the note has a later format.
+    """
+    path = f"{notes}/{NOTE}"
+    with suppress(FileNotFoundError, ValueError, TypeError, AttributeError):
+        with open(path, "rb") as file:
+            fields = json.load(file)
+        if fields.get("format", FORMAT) > FORMAT:
+            raise OSError(f"{LATER_VERSION} {path}: format {fields['format']}")
+        return _Note(**fields)
     return None
 
 

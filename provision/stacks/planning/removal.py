@@ -23,6 +23,7 @@ from provision.stacks.steps.waiting import AwaitRemoval
 def plan_removal(snapshot: StackSnapshot, request: StackRequest) -> StackPlan:
     """Return the plan that removes a stack. The request has no services."""
     plan = StackPlan(snapshot)
+    Releases(snapshot.objects.configs, snapshot.stack)  # It refuses those of a later version.
     rollout = Rollout(plan, request, Images(plan, request), leaving=snapshot.running, named=())
     plan.steps += rollout.steps(seeds={}, is_unproven=False)
     rows_by_kind = {
