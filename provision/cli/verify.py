@@ -15,7 +15,7 @@ from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.output import steps
-from provision.terminal import quantity
+from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
     from provision.cluster.commands.status import NodeStatus
@@ -119,6 +119,8 @@ def command(
         from provision.testing.verdict import own_summary
 
         summary += f"; {own_summary(result.outcome for result in verdict.own_results)}"
+    if verdict.left_out:
+        summary += f"; {clean(verdict.left_out)}"
     click.secho(summary, fg="red" if failed_checks else "green", bold=True)
     if failed_checks:
         from provision.cluster.commands.sharing import origin as origins

@@ -23,7 +23,10 @@ _COLLECTION_TIMEOUT = 120.0
 
 
 def find_tests(
-    subject: Path | None, given: Sequence[str], note: Callable[[str], object] = str
+    subject: Path | None,
+    given: Sequence[str],
+    note: Callable[[str], object] = str,
+    leave_out: Callable[[Sequence[Path]], object] = list,
 ) -> Sequence[Path | str]:
     """Return the given tests, or else those in tests/ of the role or the project.
 
@@ -31,31 +34,49 @@ def find_tests(
 
     Parameters:
         note: is told about the project's tests that are not meant for nodes.
+        leave_out: gets the files for nodes that pytest's configuration leaves out.
 
     Raises:
-        UsageError: a given path contains no tests.
+        UsageError: a given path contains no tests, or the configuration leaves out all files for
+            nodes or cannot be read.
     """
-    for path in given:
+    paths = _given(given) or _find(subject, note, leave_out)
+    if paths:
+        files = [Path(str(path).partition("::")[0]) for path in paths]
+        find_configuration(files).require_readable()
+    return paths
+
+
+def _given(paths: Sequence[str]) -> Sequence[Path | str]:
+    for path in paths:
         if not (Path(path.partition("::")[0]).is_file() or files_in(Path(path))):
+            _left_out_files(Path(path), selected=[])
             raise UsageError(
                 f"there are no tests in {path}",
                 hint="name a Python file, or a folder with files such as test_web.py",
             )
-    if given:
-        return given
+    return paths
+
+
+def _find(
+    subject: Path | None,
+    note: Callable[[str], object],
+    leave_out: Callable[[Sequence[Path]], object],
+) -> list[Path]:
     if subject is not None and subject.is_dir():
         folder = subject / "tests"
         files = files_in(folder)
         of_modules = [file for file in files if file.relative_to(folder).parts[0] in _OF_MODULES]
         selected = sorted({*files} - {*of_modules} | {*_for_nodes(of_modules, folder, note)})
+        leave_out(_left_out_files(folder, selected))
         return [folder] if files and selected == files else selected
     project = (subject or Path()).parent
     usual_folders = list(dict.fromkeys([project / "tests", Path("tests")]))
     for folder in usual_folders:
-        if selected := _of_project(folder, note):
+        if selected := _of_project(folder, note, leave_out):
             return selected
     folders = [f for f in _testpaths(project) if not any(map(f.is_relative_to, usual_folders))]
-    return [path for folder in folders for path in _of_project(folder, note)]
+    return [path for folder in folders for path in _of_project(folder, note, leave_out)]
 
 
 def _testpaths(project: Path) -> list[Path]:
@@ -74,15 +95,13 @@ def _testpaths(project: Path) -> list[Path]:
     ]
 
 
-def _of_project(folder: Path, note: Callable[[str], object]) -> list[Path]:
+def _of_project(
+    folder: Path, note: Callable[[str], object], leave_out: Callable[[Sequence[Path]], object]
+) -> list[Path]:
     """Return the files in a folder that are meant for nodes, or the folder if all are."""
-    configuration = find_configuration([folder])
-    files, left_out = configuration.files_in(folder), configuration.left_out(folder)
+    files = files_in(folder)
     selected = _for_nodes(files, folder, note)
-    if left_out and not selected:  # The project hides its tests for nodes from plain pytest.
-        files, selected = [*files, *left_out], _for_nodes(left_out, folder, note)
-    elif left_out and selected != files:  # For a whole folder, `verify` says so.
-        note(f"pytest's configuration leaves out {grouping.names(list(map(str, left_out)))}")
+    leave_out(_left_out_files(folder, selected))
     if others := [str(file) for file in files if file not in selected]:
         note(
             f"skipping tests that use no node: {grouping.names(others)}; "
@@ -91,17 +110,40 @@ def _of_project(folder: Path, note: Callable[[str], object]) -> list[Path]:
     return [folder] if selected and not others else selected
 
 
+def _left_out_files(folder: Path, selected: Sequence[Path]) -> list[Path]:
+    """Return the files for nodes that pytest's configuration leaves out, without importing them.
+
+    Raises:
+        UsageError: there are such files, and no ``selected`` ones.
+    """
+    configuration = find_configuration([folder])
+    files = configuration.left_out(folder)
+    files = files and _by_text(files, folder)
+    if files and not selected:
+        raise UsageError(
+            f"no test for nodes would run, because {configuration.file} leaves out "
+            f"{grouping.names(list(map(str, files)))}",
+            hint=f"name the files to run, as in `--tests {files[0]}`, or add --no-tests",
+        )
+    return files
+
+
+def _by_text(files: list[Path], folder: Path) -> list[Path]:
+    """Return the files whose text may use nodes."""
+    from provision.testing.node_tests import may_use_nodes
+
+    root = folder.resolve()
+    return [file for file in files if may_use_nodes(root, root / file.relative_to(folder))]
+
+
 def _for_nodes(files: list[Path], folder: Path, note: Callable[[str], object]) -> list[Path]:
     """Return the files that are meant for nodes, or may be."""
     if not files:
         return []
     selected = _ask_pytest(files, folder)
     if selected is None:  # The application's own code may hang or crash when it is imported.
-        from provision.testing.node_tests import may_use_nodes
-
         note(f"pytest cannot list the tests in {folder}, so their text decides which of them run")
-        root = folder.resolve()
-        return [file for file in files if may_use_nodes(root, root / file.relative_to(folder))]
+        return _by_text(files, folder)
     return selected
 
 
@@ -128,5 +170,4 @@ def _ask_pytest(files: list[Path], folder: Path) -> list[Path] | None:
 
 def files_in(folder: Path) -> list[Path]:
     """Return the files that `provision verify FOLDER` collects."""
-    configuration = find_configuration([folder])
-    return configuration.files_in(folder) or configuration.left_out(folder)
+    return find_configuration([folder]).files_in(folder)

@@ -273,10 +273,8 @@ def main(folder: Path, answer: Path, *files: Path) -> None:
     collection = _Collection(folder)
     with suppress(Exception, SystemExit):  # The remaining files count as not collected.
         configuration = find_configuration([folder])
-        if not {*files}.isdisjoint(configuration.left_out(folder)):
-            configuration = configuration.with_default_files()
         arguments = [str(folder), "--collect-only", *PYTEST_OPTIONS]
-        arguments += configuration.arguments([folder])
+        arguments += configuration.arguments()
         imports = ProjectImports(configuration, [folder])
         code = pytest.main(arguments, plugins=[collection, node_fixtures, imports])
         if code == pytest.ExitCode.INTERNAL_ERROR:

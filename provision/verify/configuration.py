@@ -1,8 +1,7 @@
 """Read the part of a project's pytest configuration that finds and selects its tests.
 
 pytest does not get the file itself. Its other settings would apply to the built-in checks too, and
-often need plugins that are installed only in the project's own environment. Files with pytest's
-default names are always collected, because projects hide their tests for nodes from plain pytest.
+often need plugins that are installed only in the project's own environment.
 """
 
 from __future__ import annotations
@@ -12,12 +11,13 @@ import configparser
 import os
 import shlex
 import tomllib
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from fnmatch import fnmatch
-from itertools import chain
 from pathlib import Path
 from typing import Any
+
+from provision.errors import UsageError
 
 _FILES = (
     "pytest.toml", ".pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini",
@@ -32,8 +32,11 @@ DEFAULTS: Mapping[str, Sequence[str]] = {
     ),
 }  # fmt: skip
 _SWITCHES = ("collect_imported_tests", "consider_namespace_packages")
+_FILE_SETTINGS = ("python_files", "norecursedirs")
 _IGNORES = ("--ignore", "--ignore-glob")
 _OPTIONS = ("-k", "-m", "-p", "--deselect", *_IGNORES)
+_FLAGS = ("-l", "-q", "-s", "-v", "-x")
+"""The flags that can share a word with an option, as in ``-vm EXPRESSION``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,27 +66,29 @@ class Configuration:
         """Return whether the project has turned a switch off."""
         return "".join(self.get(switch)).lower() in ("n", "no", "f", "false", "off", "0")
 
-    def arguments(self, paths: Sequence[Path] = ()) -> list[str]:
-        """Return the arguments that make pytest collect the project's tests in absolute paths."""
+    def require_readable(self) -> None:
+        """Raise UsageError if it is unknown which tests the file leaves out."""
+        if self.problem:
+            raise UsageError(
+                f"cannot tell which tests {self.file} leaves out: {self.problem}",
+                hint="correct that file",
+            )
+
+    def arguments(self) -> list[str]:
+        """Return the arguments that make pytest collect the project's tests."""
         settings = {"markers": "\n".join(self.get("markers"))} if self.get("markers") else {}
-        for name in self.values.keys() & {"consider_namespace_packages"}:
+        for name in self.values.keys() & {"consider_namespace_packages", *_FILE_SETTINGS}:
             settings[name] = shlex.join(self.get(name))
-        for name in self.values.keys() & {"python_files", "python_classes", "python_functions"}:
+        # The built-in checks need the default names. ProjectTests drops other tests with them.
+        for name in self.values.keys() & {"python_classes", "python_functions"}:
             settings[name] = shlex.join([*self.get(name), *DEFAULTS[name]])
-        if "norecursedirs" in self.values:
-            settings["norecursedirs"] = ""
-        changes_files = "norecursedirs" in self.values or any(map(self.get, _IGNORES))
         return [
             *(f"--override-ini={name}={value}" for name, value in settings.items()),
-            *(f"--ignore={path}" for path in (self._surplus(paths) if changes_files else ())),
+            *(f"{option}={path}" for option in _IGNORES for path in self.get(option)),
         ]
 
     def files_in(self, folder: Path) -> list[Path]:
-        """Return the test files in a folder and below, without importing anything."""
-        return sorted({*Configuration().selected_files(folder), *self.selected_files(folder)})
-
-    def selected_files(self, folder: Path) -> list[Path]:
-        """Return the test files that plain pytest collects with these settings."""
+        """Return the test files that pytest collects in a folder, without importing anything."""
         files: list[Path] = []
         for parent, subfolders, names in os.walk(folder):
             subfolders[:] = [name for name in subfolders if self._enters(Path(parent, name))]
@@ -91,30 +96,10 @@ class Configuration:
         return sorted(file for file in files if not self._ignores(file))
 
     def left_out(self, folder: Path) -> list[Path]:
-        """Return the files that have the project's names for tests, but are ignored."""
-        return sorted({*self.with_default_files().files_in(folder)} - {*self.files_in(folder)})
-
-    def with_default_files(self) -> Configuration:
-        """Return these settings without those that leave out files."""
-        dropped = ("norecursedirs", *_IGNORES)
-        values = {name: value for name, value in self.values.items() if name not in dropped}
-        return replace(self, values=values)
-
-    def _surplus(self, paths: Sequence[Path]) -> Iterator[Path]:
-        """Yield the files and folders that pytest has to skip to collect only ``files_in``."""
-        files = {file for path in paths for file in self.files_in(path)}
-        needed = {folder for file in files for folder in file.parents}
-        for parent, subfolders, names in chain.from_iterable(map(os.walk, paths)):
-            for folder in [Path(parent, name) for name in subfolders]:
-                # The tests behind a link are unknown, because os.walk does not follow it.
-                may_have_tests = folder.is_symlink() and Configuration()._enters(folder)
-                if not (folder in needed or may_have_tests or self._enters(folder)):
-                    subfolders.remove(folder.name)
-                    yield folder
-            for file in (Path(parent, name) for name in names):
-                is_test_file = self._is_test_file(file) or Configuration()._is_test_file(file)
-                if is_test_file and file not in files:
-                    yield file
+        """Return the files that have a configured or default name for tests, but do not run."""
+        names = [*self.get("python_files"), *DEFAULTS["python_files"]]
+        everything = Configuration(values={"python_files": names}).files_in(folder)
+        return sorted({*everything} - {*self.files_in(folder)})
 
     def _is_test_file(self, file: Path) -> bool:
         return file.suffix == ".py" and self._matches("python_files", file)
@@ -176,8 +161,10 @@ def _values(section: Mapping[str, Any]) -> dict[str, Sequence[str]]:
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False, exit_on_error=False)
     for option in _OPTIONS:
         parser.add_argument(option, dest=option, action="append", default=[])
+    parser.add_argument(*_FLAGS, dest="flags", action="count")
     parser.add_argument("-o", "--override-ini", dest="-o", action="append", default=[])
     values = vars(parser.parse_known_args(_words(section.get("addopts", "")))[0])
+    del values["flags"]
     settings = {**section, **dict(text.split("=", 1) for text in values.pop("-o"))}
     for name in settings.keys() & {*DEFAULTS, *_SWITCHES, "pythonpath", "testpaths"}:
         values[name] = _words(settings[name])

@@ -8,7 +8,7 @@ from copy import deepcopy
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from provision.errors import InventoryError
+from provision.errors import InventoryError, UsageError
 
 if TYPE_CHECKING:
     from provision.inventory import Inventory
@@ -71,19 +71,13 @@ class NodeInventory:
     def select(self, specifications: object, warn: Callable[[str], None]) -> list[str]:
         """Return the nodes that a value of ``testinfra_hosts`` selects, in the cluster's order.
 
-        Entries that name nothing in the cluster are ignored, because the file may also be run by
-        Molecule or plain testinfra. Without other entries, all nodes are selected.
-
         Raises:
+            UsageError: an entry names nothing in the inventory.
             ProvisionError: the inventory cannot be read.
         """
         if isinstance(specifications, str) or not isinstance(specifications, Iterable):
             specifications = [specifications]
-        matches = [self._match(entry, warn) for entry in specifications]
-        if all(match is None for match in matches):
-            warn(f"testinfra_hosts names no node, so the tests run on all nodes; {self._hint()}")
-            return list(self._nodes)
-        selected = {name for match in matches for name in match or ()}
+        selected = {name for entry in specifications for name in self._match(entry)}
         if not selected:
             warn(f"testinfra_hosts matches no node, so tests with host are skipped; {self._hint()}")
         return [name for name in self._nodes if name in selected]
@@ -99,22 +93,22 @@ class NodeInventory:
         }
         return _Variables(variables)
 
-    def _match(self, entry: object, warn: Callable[[str], None]) -> set[str] | None:
-        """Return the nodes of an entry; None if it names nothing in the cluster."""
+    def _match(self, entry: object) -> set[str]:
+        """Return the nodes of an entry. A host without a machine is none."""
         inventory, pattern = self._inventory, _pattern(entry)
+        if not pattern:
+            raise self._refusal(f"{_shown(entry)} is no node or group")
         try:
             unknown = [name for name, _ in inventory.unknown_names(pattern)]
-            names = {host.name for host in inventory.match(pattern)} if pattern else set()
+            names = {host.name for host in inventory.match(pattern)}
         except InventoryError as error:
-            warn(f"ignoring {_shown(entry)} in testinfra_hosts: {error.message}")
-            return None
-        nodes = names.intersection(self._nodes)
-        if not nodes and (names or unknown or not pattern):
-            warn(f"ignoring {_shown(entry)} in testinfra_hosts: it is no node or group")
-            return None
-        for name in unknown:
-            warn(f"ignoring {name!r} in testinfra_hosts: it is no node or group")
-        return nodes
+            raise self._refusal(f"{_shown(entry)} is not valid: {error.message}") from None
+        if unknown:
+            raise self._refusal(f"{unknown[0]!r} is no node or group")
+        return names.intersection(self._nodes)
+
+    def _refusal(self, problem: str) -> UsageError:
+        return UsageError(problem, hint=f"{self._hint()}, or give `provision test` --group NAME")
 
     def _hint(self) -> str:
         from provision import grouping

@@ -202,7 +202,7 @@ class VerifyPlugin:
             return self._inventory.select(selection, partial(self._warn, metafunc.definition))
         except ProvisionError as error:
             hint = f"; {error.hint}" if error.hint else ""
-            reason = f"cannot read the inventory for testinfra_hosts: {error.message}{hint}"
+            reason = f"cannot select the nodes of testinfra_hosts: {error.message}{hint}"
         pytest.fail(reason, pytrace=False)
 
     def _warn(self, node: pytest.Item | pytest.Collector, text: str) -> None:

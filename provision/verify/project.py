@@ -1,33 +1,31 @@
 """Apply a project's configuration and hooks to its own tests, and not to the built-in checks.
 
-Many projects hide their tests for nodes from plain pytest, which has no cluster. So the
-configuration can add tests, but cannot leave out one that pytest runs without any configuration.
+The tests run as root on the nodes, so a test that plain pytest leaves out must not run here either.
 """
 
 from __future__ import annotations
 
 import inspect
-import re
 import sys
-from collections.abc import Collection, Generator, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
 from fnmatch import fnmatch
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from provision import grouping
+from provision.errors import UsageError
 from provision.notices import Notice
 from provision.terminal import clean, quantity
 from provision.verify.configuration import Configuration, find_configuration
-from provision.verify.configured_plugins import keep_tests
 from provision.verify.failures import shown_path
 from provision.verify.imports import ProjectImports
 from provision.verify.results import SUITE
 
 _PYTEST_PLUGINS = ("main", "mark", "funcmanage")
 """The parts of pytest that select and order tests."""
-_RUNNING_ANYWAY = "running them anyway (to leave tests out, put the option into PYTEST_ADDOPTS)"
 
 
 class ProjectTests:
@@ -40,44 +38,48 @@ class ProjectTests:
         configuration: the project's settings.
         imports: a second plugin that the run needs.
         notices: the warnings and notes about the project's files.
+        refusal: why no test and no check has run, if the configuration is the reason.
+
+    Raises:
+        UsageError: the configuration cannot be read.
     """
 
     def __init__(self, paths: Sequence[Path | str]) -> None:
         self._paths = [Path(str(path).partition("::")[0]).resolve() for path in paths]
         self.configuration = configuration = find_configuration(self._paths)
+        configuration.require_readable()
         self.imports = ProjectImports(configuration, self._paths)
-        self._source = shown_path(configuration.file or ".")
+        self._source = shown_path(configuration.file) if configuration.file else "a conftest.py"
         self.notices: list[Notice] = []
+        self.refusal: UsageError | None = None
         self._with_tests: set[Path] = set()
         self._skipped: set[Path] = set()
-        if configuration.problem:
-            self.notices.append(Notice.warning(f"ignoring {self._source}: {configuration.problem}"))
-        self._named = [str(path).partition("::")[2] for path in paths]
-        left_out = {path: configuration.left_out(path) for path in self._paths}
-        if emptied := [p for p in self._paths if left_out[p] and not configuration.files_in(p)]:
-            self.configuration = configuration.with_default_files()
-            self._note(f"all tests in {_names(emptied)}; running them anyway")
-        elif files := [file for files in left_out.values() for file in files]:
-            self._note(_names(files))
-        self._usual_files = self._files_of(Configuration())
-        self._selected_files = self._files_of(self.configuration)
-        self._hidden_files = self._usual_files - self._selected_files
-        if self._hidden_files:
-            self._note(f"{_names(self._hidden_files)}; {_RUNNING_ANYWAY}")
+        self._left_out_tests: set[pytest.Item] = set()
+        collected = {file for path in self._paths for file in (path, *configuration.files_in(path))}
+        left_out = {file for path in self._paths for file in configuration.left_out(path)}
+        self._left_out_files = left_out - collected
+        if self._left_out_files:
+            self._note(_names(self._left_out_files))
 
-    def arguments(self) -> list[str]:
-        """Return the arguments that make pytest collect the project's tests."""
-        return self.configuration.arguments(self._paths)
-
-    def _files_of(self, configuration: Configuration) -> set[Path]:
-        files = (file for path in self._paths for file in configuration.selected_files(path))
-        return {*files, *self._paths}
+    @property
+    def left_out(self) -> str:
+        """Return a clause such as "pytest.ini leaves out 2 tests", or "" if nothing is left out."""
+        counts = {"test": len(self._left_out_tests), "test file": len(self._left_out_files)}
+        parts = [quantity(count, noun) for noun, count in counts.items() if count]
+        return f"{self._source} leaves out {' and '.join(parts)}" if parts else ""
 
     def _note(self, tests: str) -> None:
         self.notices.append(Notice.note(f"{self._source} leaves out {tests}"))
 
-    def pytest_sessionstart(self, session: pytest.Session) -> None:
-        keep_tests(session, self.imports.plugins, self._usual_files, self._always_runs)
+    def _protect_builtin_checks(self, session: pytest.Session) -> None:
+        """Keep the project's plugins and conftest.py files from skipping a built-in check."""
+        for hook in session.config.hook.pytest_runtest_setup.get_hookimpls():
+            is_conftest = hook.plugin_name.endswith("conftest.py")
+            is_of_project = is_conftest or hook.plugin in self.imports.plugins
+            if is_of_project and not (hook.wrapper or hook.hookwrapper):
+                # pluggy can only wrap all implementations of a hook at once.
+                hook.function = partial(_set_up_own_test, hook.function, hook.argnames)
+                hook.argnames = ("item",)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_pycollect_makeitem(
@@ -106,54 +108,52 @@ class ProjectTests:
     ) -> Generator[None, Any, Any]:
         builtin = [item for item in items if item.path.parent == SUITE]
         items[:] = [item for item in items if item.path.parent != SUITE]
-        if session.config.option.keyword:  # -k may leave a path without tests on purpose.
+        collected, options = list(items), session.config.option
+        if options.keyword:  # -k may leave a path without tests on purpose.
             self._with_tests.update(item.path for item in items)
-        builtin = _selected_by_pytest(session, builtin)
-        named = _named_in_conftests(session, builtin)
-        items[:] = [*named, *items]
+        # The checks have no markers, so -m is meant for the project's tests.
+        builtin = _selected_by_pytest(session, builtin, options.keyword, "")
         result = yield
-        if dropped := {*named} - {*items}:
-            checks = grouping.names(sorted(item.name for item in dropped))
-            self.notices.append(Notice.note(f"a conftest.py leaves out the built-in {checks}"))
-        tests = self._tests_to_run(session, [item for item in items if item.path.parent != SUITE])
+        tests = self._selected(session, items)
+        is_chosen_by_user = bool(options.keyword or options.markexpr)
+        self._left_out_tests = {*(items if is_chosen_by_user else collected)} - {*tests}
+        if self._left_out_tests:
+            files = _names(item.path for item in self._left_out_tests)
+            self._note(f"{quantity(len(self._left_out_tests), 'test')} in {files}")
         self._with_tests.update(item.path for item in tests)
-        items[:] = [*(item for item in builtin if item not in dropped), *tests]
+        self.refusal = self.refusal or self._refusal_without_tests(session)
+        items[:] = [] if self.refusal else [*builtin, *tests]
         return result
 
-    def _tests_to_run(self, session: pytest.Session, items: list[pytest.Item]) -> list[pytest.Item]:
-        selected = {*self._selected(session, items)}
-        hidden = {*items} - selected
-        left_out = {item for item in hidden if selected and not self._always_runs(item)}
-        if left_out:
-            self._note(_count(left_out))
-        if kept := [item for item in hidden - left_out if item.path not in self._hidden_files]:
-            self._note(f"{_count(kept)}; {_RUNNING_ANYWAY}")
-        return [item for item in items if item not in left_out]
-
-    def _always_runs(self, item: pytest.Item) -> bool:
-        """Return whether a test is named, or would be collected without the configuration."""
-        name = "::".join(node.name for node in _definitions(item))
-        arguments = zip(self._paths, self._named, strict=True)
-        tests = [test for path, test in arguments if test and path == item.path]
-        if any(name == test or name.startswith((f"{test}::", f"{test}[")) for test in tests):
-            return True
-        if item.path in self._selected_files and item.path not in self._usual_files:
-            return False
-        return not _has_name_only_in(item, self.configuration, Configuration())
+    def _refusal_without_tests(self, session: pytest.Session) -> UsageError | None:
+        if self._with_tests or self._skipped or session.testsfailed:
+            return None
+        paths = _names(self._paths)
+        if self.left_out:
+            return UsageError(
+                f"no test in {paths} would run, because {self.left_out}",
+                hint="move the tests for nodes into a folder with an empty pytest.ini, and name "
+                "that folder",
+            )
+        patterns = " or ".join(self.configuration.get("python_files"))
+        return UsageError(
+            f"there are no tests in {paths}",
+            hint=f"start the names of test functions with test_, and name their files {patterns}",
+        )
 
     def _selected(self, session: pytest.Session, items: list[pytest.Item]) -> list[pytest.Item]:
         """Return the tests that the configuration selects. Given options replace its own."""
         options = session.config.option
-        given = options.keyword, options.markexpr
-        options.keyword = options.keyword or "".join(self.configuration.get("-k")[-1:])
-        options.markexpr = options.markexpr or "".join(self.configuration.get("-m")[-1:])
+        keyword = options.keyword or "".join(self.configuration.get("-k")[-1:])
+        markers = options.markexpr or "".join(self.configuration.get("-m")[-1:])
         try:
-            matching = set(_selected_by_pytest(session, items))
+            matching = set(_selected_by_pytest(session, items, keyword, markers))
         except pytest.UsageError as error:
-            self.notices.append(Notice.warning(f"ignoring -k and -m in {self._source}: {error}"))
-            matching = set(items)
-        finally:
-            options.keyword, options.markexpr = given
+            self.refusal = UsageError(
+                f"cannot tell which tests {self._source} leaves out: {error}",
+                hint="correct -k or -m in its addopts",
+            )
+            return items
         return [item for item in items if item in matching and self._is_named(item)]
 
     def _is_named(self, item: pytest.Item) -> bool:
@@ -163,13 +163,12 @@ class ProjectTests:
         deselected = (f"{configuration.root}/{text}" for text in configuration.get("--deselect"))
         if test.startswith(tuple(deselected)):
             return False
-        if item.path in self._hidden_files:
-            return False
         if nodes and configuration.is_off("collect_imported_tests") and _is_imported(nodes[0]):
             return False
-        return not _has_name_only_in(item, Configuration(), configuration)
+        return _has_configured_name(item, configuration)
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
+        self._protect_builtin_checks(session)
         for name, reason in self.imports.failed_plugins.items():
             self.notices.append(Notice.warning(f"ignoring -p {name} in {self._source}: {reason}"))
         if conftest := self.imports.failed_conftest:
@@ -193,31 +192,26 @@ class ProjectTests:
         return not any(file.is_relative_to(path) for file in self._with_tests | self._skipped)
 
 
-def _selected_by_pytest(session: pytest.Session, items: list[pytest.Item]) -> list[pytest.Item]:
-    """Return the tests that pytest's options select, without the hooks of other plugins."""
-    manager, selected = session.config.pluginmanager, list(items)
+def _selected_by_pytest(
+    session: pytest.Session, items: list[pytest.Item], keyword: str, markers: str
+) -> list[pytest.Item]:
+    """Return the tests that values of -k and -m select, without the hooks of other plugins."""
+    manager, options, selected = session.config.pluginmanager, session.config.option, list(items)
     others = manager.get_plugins() - {manager.get_plugin(name) for name in _PYTEST_PLUGINS}
     hook = manager.subset_hook_caller("pytest_collection_modifyitems", others)
-    hook(session=session, config=session.config, items=selected)
+    given = options.keyword, options.markexpr
+    options.keyword, options.markexpr = keyword, markers
+    try:
+        hook(session=session, config=session.config, items=selected)
+    finally:
+        options.keyword, options.markexpr = given
     return selected
 
 
-def _named_in_conftests(session: pytest.Session, builtin: list[pytest.Item]) -> list[pytest.Item]:
-    """Return the built-in checks whose full name is in a conftest.py that selects tests.
-
-    A hook that names a check is meant for it. Any other would drop checks by accident.
-    """
-    hooks = session.config.hook.pytest_collection_modifyitems.get_hookimpls()
-    files = [Path(hook.plugin_name) for hook in hooks if hook.plugin_name.endswith("conftest.py")]
-    text = "\n".join(file.read_text(encoding="utf-8", errors="replace") for file in files)
-    words = set(re.findall(r"\w+(?:\.[\w-]+)*", text))
-    return [item for item in builtin if _name_of_check(item) in words]
-
-
-def _name_of_check(item: pytest.Item) -> str:
-    """Return a name such as ``test_clock``, or ``swarm.containers`` for a check of the cluster."""
-    function, _, parameter = item.name.removesuffix("]").partition("[")
-    return parameter if function == "test_cluster" else function
+def _set_up_own_test(hook: Callable[..., Any], parameters: Sequence[str], item: pytest.Item) -> Any:
+    if item.path.parent == SUITE:
+        return None
+    return hook(item) if parameters else hook()
 
 
 def _definitions(item: pytest.Item) -> list[pytest.Class | pytest.Function]:
@@ -228,19 +222,16 @@ def _is_imported(node: pytest.Class | pytest.Function) -> bool:
     return bool(getattr(node.obj, "__module__", None) != node.module.__name__)
 
 
-def _has_name_only_in(item: pytest.Item, first: Configuration, second: Configuration) -> bool:
-    """Return whether a test or its class matches the patterns of the first configuration only."""
+def _has_configured_name(item: pytest.Item, configuration: Configuration) -> bool:
+    """Return False for a test or a class that only pytest's default patterns have collected."""
     # Subclasses, such as those for unittest, have their own rules for names.
     settings = {pytest.Class: "python_classes", pytest.Function: "python_functions"}
     for node in _definitions(item):
         setting, name = settings.get(type(node), ""), getattr(node, "originalname", node.name)
-        if _matches(name, first.get(setting)) and not _matches(name, second.get(setting)):
-            return True
-    return False
-
-
-def _count(items: Collection[pytest.Item]) -> str:
-    return f"{quantity(len(items), 'test')} in {_names(item.path for item in items)}"
+        has_default_name = _matches(name, Configuration().get(setting))
+        if has_default_name and not _matches(name, configuration.get(setting)):
+            return False
+    return True
 
 
 def _matches(name: str, patterns: Sequence[str]) -> bool:

@@ -48,13 +48,15 @@ class Verdict:
     """The results of all checks. ``exit_code`` is 0 if none failed, else 2.
 
     ``own_results`` are those among them that belong to the project's tests. ``notices`` are
-    the warnings and notes about those tests.
+    the warnings and notes about those tests, and ``left_out`` is a clause that counts the tests
+    which the project's pytest configuration leaves out.
     """
 
     exit_code: int
     results: Sequence[CheckResult]
     own_results: Sequence[CheckResult] = ()
     notices: Sequence[Notice] = ()
+    left_out: str = ""
 
 
 class _Notices:
@@ -114,8 +116,8 @@ def verify(
         hosts: the values of ``host`` in the user's own tests, if they differ from the nodes.
 
     Raises:
-        UsageError: no check matches the keyword, a path does not exist, or a report cannot be
-            written.
+        UsageError: no check matches the keyword, a path does not exist, no test in the paths would
+            run, or a report cannot be written.
         KeyboardInterrupt: Ctrl-C was pressed; the checks have removed what they created.
     """
     for file in (junit, json_report):
@@ -137,10 +139,10 @@ def verify(
     stops = Stops()
     collected = _Notices(plugin.notices)
     plugins = [plugin, stops, fixtures, collected]
-    if paths:
-        project = ProjectTests(paths)
+    project = ProjectTests(paths) if paths else None
+    if project:
         collected.sources.append(project.notices)
-        arguments += project.arguments()
+        arguments += project.configuration.arguments()
         # In this order, `plugin` wraps the hooks of `project`, and `stops` those of the imports.
         plugins = [project, *plugins, project.imports]
     try:
@@ -155,13 +157,10 @@ def verify(
         plugin.add_stop(stops.error)
         code = pytest.ExitCode.TESTS_FAILED if paths else pytest.ExitCode.INTERNAL_ERROR
     _require_found(plugin)
+    if project and project.refusal and not stops.error:
+        raise project.refusal
     if code == pytest.ExitCode.NO_TESTS_COLLECTED and not keyword and plugin.skipped_files:
         code = pytest.ExitCode.OK
-    if code == pytest.ExitCode.NO_TESTS_COLLECTED and not keyword:
-        raise UsageError(
-            f"there are no tests in {', '.join(map(str, paths))}",
-            hint="start the names of test functions, and of test files in a folder, with test_",
-        )
     if code == pytest.ExitCode.NO_TESTS_COLLECTED:
         note = (
             ""
@@ -176,7 +175,8 @@ def verify(
         raise _refusal(keyword, paths)
     if json_report is not None:
         _write_json(json_report, cluster, plugin.results, collected.notices)
-    return Verdict(_EXIT_CODES.get(code, 1), plugin.results, plugin.own_results, collected.notices)
+    exit_code, left_out = _EXIT_CODES.get(code, 1), project.left_out if project else ""
+    return Verdict(exit_code, plugin.results, plugin.own_results, collected.notices, left_out)
 
 
 _EXIT_CODES: dict[int, int] = {

@@ -1,9 +1,10 @@
-"""A project's pytest configuration leaves the exit codes of 0.6.0's `verify` and `test` alone."""
+"""`verify` and `test` leave out the tests that plain pytest leaves out."""
 
 from pathlib import Path
 
 import pytest
 
+from provision.errors import UsageError
 from provision.testing.discovery import find_tests
 from tests.unit.verify.test_project import BROKEN, PASSING, in_project, run, write  # noqa: F401
 
@@ -38,51 +39,60 @@ def results(*paths, **options):
         "addopts = --deselect tests/nodes/test_web.py::test_web",
         "addopts = --ignore tests/nodes",
         "addopts = --ignore-glob *_web.py",
-        "addopts = --lf --co -x -n 2 --cov app --cov-fail-under 100 -p no:python",
+        'addopts = -ra -vxm "not nodes" --lf --co -n 2 --cov app -p no:python',
         "addopts = -o python_files=test_unit.py",
-        *(f"addopts = -p {name.removesuffix('.py')}" for name in PLUGINS),
+        "addopts = -p deselecting",
         "python_files = test_unit.py",
         "python_functions = test_sum",
         "norecursedirs = nodes",
-        "testpaths = tests/test_unit.py",
     ],
 )
-def test_a_failing_test_that_is_hidden_from_plain_pytest_fails(settings):
+def test_a_test_that_plain_pytest_leaves_out_is_counted_and_does_not_run(settings):
     configure(settings)
     write(FILES | PLUGINS)
     verdict = run("tests")
-    assert verdict.exit_code == 2
-    assert sorted(result.outcome for result in verdict.results) == ["failed", "passed"]
+    assert (verdict.exit_code, [result.name for result in verdict.results]) == (0, ["sum"])
+    assert verdict.left_out.startswith("pytest.ini leaves out 1 test")
+
+
+@pytest.mark.parametrize("plugin", ["marking", "skipping_setup", "ignoring"])
+def test_a_test_that_a_configured_plugin_skips_does_not_run(plugin):
+    configure(f"addopts = -p {plugin}")
+    write(FILES | PLUGINS)
+    assert results("tests").get("web", "skipped") == "skipped"
 
 
 @pytest.mark.parametrize(
     "settings",
     ['addopts = -m "not nodes"', "addopts = --ignore tests/nodes", "python_files = test_[ou]*.py"],
 )
-def test_provision_test_finds_hidden_tests_beside_other_tests_for_nodes(settings):
+def test_provision_test_leaves_out_the_same_tests(settings):
     configure(settings)
     write(FILES | {"tests/test_other.py": "def test_other(host): pass\n"})
-    assert results(*find_tests(Path("site.yml"), ())) == {"web": "failed", "other": "passed"}
+    files = []
+    assert results(*find_tests(Path("site.yml"), (), leave_out=files.extend)) == {"other": "passed"}
+    assert files == ([] if "-m" in settings else [Path("tests/nodes/test_web.py")])
 
 
-def test_a_role_runs_its_hidden_tests():
-    write(FILES | {"pytest.ini": "[pytest]\nnorecursedirs = nodes", "tests/unit/a.txt": ""})
-    assert run(*find_tests(Path(), ())).exit_code == 2
+def test_a_role_whose_tests_are_all_left_out_is_refused():
+    write({"pytest.ini": "[pytest]\nnorecursedirs = nodes", "tests/nodes/test_web.py": FAILING})
+    with pytest.raises(UsageError, match="no test for nodes would run"):
+        find_tests(Path(), ())
 
 
-@pytest.mark.parametrize("name", ["test_web", "should_serve"])
-def test_a_test_that_is_named_runs(name):
-    configure('python_functions = should test\naddopts = -m "not nodes"')
-    write(FILES | {"tests/nodes/test_web.py": FAILING.replace("test_web", name)})
-    assert run(f"tests/nodes/test_web.py::{name}", "tests/test_unit.py::test_sum").exit_code == 2
+def test_a_test_that_is_named_runs_only_if_its_marker_is_selected(monkeypatch):
+    configure('addopts = -m "not nodes"')
+    write(FILES)
+    with pytest.raises(UsageError, match="leaves out 1 test"):
+        run("tests/nodes/test_web.py::test_web")
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-m nodes")
+    assert results("tests/nodes/test_web.py::test_web") == {"web": "failed"}
 
 
-def test_an_imported_test_runs_only_in_a_file_with_a_default_name():
-    configure("collect_imported_tests = false\npython_files = check_*.py test_*.py")
-    write({"shared.py": FAILING, "qa/check_a.py": f"from shared import test_web\n{PASSING}"})
-    assert run("qa").exit_code == 0
-    write({"qa/test_b.py": "from shared import test_web\n"})
-    assert run("qa").exit_code == 2
+def test_an_imported_test_does_not_run_if_the_configuration_says_so():
+    configure("collect_imported_tests = false")
+    write({"shared.py": FAILING, "qa/test_a.py": f"from shared import test_web\n{PASSING}"})
+    assert results("qa") == {"a": "passed"}
 
 
 def test_strict_settings_fail_no_passing_test():
@@ -99,8 +109,7 @@ def test_strict_settings_fail_no_passing_test():
 
 
 @pytest.mark.parametrize("way", ["keyword", "variable", "conftest"])
-def test_a_script_can_still_leave_out_a_test(way, monkeypatch):
-    configure('addopts = -m "not nodes"')
+def test_a_script_can_leave_out_a_test(way, monkeypatch):
     write(FILES)
     if way == "variable":
         monkeypatch.setenv("PYTEST_ADDOPTS", '-m "not nodes"')
@@ -109,26 +118,9 @@ def test_a_script_can_still_leave_out_a_test(way, monkeypatch):
     assert results("tests", keyword="not nodes" if way == "keyword" else None) == {"sum": "passed"}
 
 
-def test_the_configuration_selects_among_the_tests_that_only_it_finds():
-    """0.6.0 did not run these, and 0.7.0 left them out."""
+def test_files_that_are_left_out_are_not_imported():
     configure('python_files = check_*.py\nnorecursedirs = old mixed\naddopts = -m "not nodes"')
     write({"qa/check_a.py": PASSING + FAILING, "qa/old/conftest.py": BROKEN})
-    write({"qa/mixed/check_b.py": BROKEN, "qa/mixed/test_b.py": "def test_b(): pass"})
+    write({"qa/mixed/check_b.py": BROKEN, "qa/mixed/test_b.py": BROKEN})
     write({"qa/build/check_c.py": "def test_c(): pass", "qa/build/test_d.py": BROKEN})
-    assert results("qa") == dict.fromkeys("abc", "passed")
-
-
-@pytest.mark.parametrize(
-    ("condition", "count"),
-    [
-        ("item.name.startswith('test_has_free_disk')", 1),
-        ("'machine.ports' in item.name", 1),
-        ("'host' in item.fixturenames", 0),
-    ],
-)
-def test_a_conftest_deselects_only_the_builtin_checks_that_it_names(condition, count):
-    write({"qa/test_a.py": PASSING})
-    everything = run("qa", areas=("machine",)).results
-    hook = f"items[:] = [item for item in items if not ({condition})]"
-    write({"qa/conftest.py": f"def pytest_collection_modifyitems(items): {hook}"})
-    assert len(run("qa", areas=("machine",)).results) == len(everything) - count
+    assert results("qa") == dict.fromkeys("ac", "passed")

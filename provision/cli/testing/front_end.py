@@ -12,6 +12,7 @@ from pathlib import Path
 
 import click
 
+from provision import grouping
 from provision.cli import rehearsal_vault
 from provision.cli.ansible_cfg import AS_ANSIBLE, read_settings
 from provision.cli.cluster_inventory import has_inventory_machines, is_rehearsal
@@ -110,7 +111,8 @@ def run_test(
     else:
         notes += scenario_options.unused_scenarios(subject or Path())
     has_tests = not scenario and (tests or not no_tests)
-    test_paths = _find_tests(subject, tests, notes) if has_tests else []
+    left_out: list[Path] = []
+    test_paths = _find_tests(subject, tests, notes, left_out) if has_tests else []
     if creating["no_install"] and not (playbooks or test_paths):
         raise UsageError(
             "there is nothing to test on plain nodes",
@@ -191,14 +193,20 @@ def run_test(
             rehearsal_inputs.announce(common, trial.title, creating)
         _show_notes(notes)
         summary = sequence.run(trial, scenario) if scenario else stages.run(trial)
-    passed = f"{trial.title or 'the test'} {summary}; the reports are in {folder}"
+    _show_verdict(trial, summary, left_out)
+
+
+def _show_verdict(trial: stages.Trial, summary: str, left_out: Sequence[Path]) -> None:
+    if left_out:
+        summary += f"; pytest's configuration leaves out {grouping.names(list(map(str, left_out)))}"
+    passed = f"{trial.title or 'the test'} {summary}; the reports are in {trial.reports}"
     click.secho(clean(passed), fg="green", bold=True)
 
 
 def _find_tests(
-    subject: Path | None, given: Sequence[str], notes: list[str]
+    subject: Path | None, given: Sequence[str], notes: list[str], left_out: list[Path]
 ) -> Sequence[Path | str]:
-    paths = discovery.find_tests(subject, given, notes.append)
+    paths = discovery.find_tests(subject, given, notes.append, left_out.extend)
     if not paths:
         notes.append("there are no tests for nodes; add a file such as tests/test_web.py")
     return paths

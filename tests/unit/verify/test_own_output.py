@@ -66,7 +66,7 @@ def test_a(host):
     code, output = run(source, "tests", "--group", "web", "--group", "db")
     assert code == 0 and "1 check passed" in output and "warning" not in output
     code, output = run(source)
-    assert code == 2 and "ignoring 'web'" in output
+    assert code == 2 and "'web' is no node or group" in output
 
 
 def test_the_page_groups_own_tests_under_an_unreachable_node(run: Run, monkeypatch) -> None:

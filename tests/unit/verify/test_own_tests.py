@@ -129,8 +129,6 @@ def test_leaving_out_the_builtin_checks_requires_own_tests(tmp_path: Path) -> No
         (["*-1", "db"], ["web-1", "db-1"]),
         (["ansible://all:!web?force_ansible=True"], ["db-1"]),
         (["ssh://root@web-1:22"], ["web-1"]),
-        (["local://", "db", "instance"], ["db-1"]),
-        (["db:instance"], ["db-1"]),
     ],
 )
 def test_testinfra_hosts_selects_nodes(run: Run, hosts: object, nodes: list[str]) -> None:
@@ -138,7 +136,7 @@ def test_testinfra_hosts_selects_nodes(run: Run, hosts: object, nodes: list[str]
     assert [(result.node, result.outcome) for result in results] == [(n, "passed") for n in nodes]
 
 
-@pytest.mark.parametrize("pattern", ["empty", "empty[0]", "web:&db"])
+@pytest.mark.parametrize("pattern", ["empty", "empty[0]", "web:&db", "localhost"])
 def test_tests_of_an_empty_group_are_skipped_with_a_warning(
     run: Run, capfd: pytest.CaptureFixture[str], pattern: str
 ) -> None:
@@ -149,19 +147,15 @@ def test_tests_of_an_empty_group_are_skipped_with_a_warning(
 
 @pytest.mark.parametrize(
     "hosts",
-    [["instance"], ["local://"], ["localhost"], ["ssh://u:hunter2@x"], ["~("], [""], [1], 1],
+    [["wbe"], ["db", "wbe"], ["all:!dbb"], ["local://"], ["ssh://u:hunter2@x"], ["~("], [""], 1],
 )
-def test_entries_that_name_nothing_are_ignored_with_a_warning(
-    run: Run, capfd: pytest.CaptureFixture[str], hosts: object
-) -> None:
-    source = f"testinfra_hosts = {hosts!r}\n{PASSING}def test_b(host): pass\n"
-    verdict = run(source, "tests/test_web.py::test_a")
-    assert (verdict.exit_code, [r.node for r in verdict.results]) == (0, ["web-1", "web-2", "db-1"])
-    ignored, fallback = capfd.readouterr().err.splitlines()
-    assert ignored.startswith("warning: tests/test_web.py: ignoring ") and "hunter2" not in ignored
-    assert fallback.endswith(
-        "run on all nodes; list nodes (web-1, web-2, db-1) or groups (all, db, empty, web)"
-    )
+def test_an_entry_that_names_nothing_keeps_all_tests_from_running(run: Run, hosts: object) -> None:
+    Path("tests/test_other.py").write_text(PASSING)
+    verdict = run(f"testinfra_hosts = {hosts!r}\n{PASSING}")
+    (result,) = verdict.results
+    assert (verdict.exit_code, result.name, result.outcome) == (2, "import", "failed")
+    assert "list nodes (web-1, web-2, db-1) or groups (all, db, empty, web)" in result.message
+    assert "hunter2" not in result.message
 
 
 def test_a_test_gets_the_variables_of_its_node(run: Run) -> None:

@@ -15,6 +15,7 @@ import pytest
 
 from provision.access.view import Answer, ClusterView, Node
 from provision.cli import app
+from provision.errors import UsageError
 from provision.testing.discovery import find_tests
 from provision.verify.configuration import find_configuration
 from provision.verify.run import Verdict, verify
@@ -148,11 +149,12 @@ def test_a_project_cannot_deselect_the_builtin_checks() -> None:
     write(
         {
             "pytest.ini": f"[pytest]\n{settings}addopts = -x -m web -k web -p skipping_all\n"
-            "pythonpath = .",
+            "pythonpath = .\nmarkers = web",
             "skipping_all.py": "import pytest\n@pytest.fixture(autouse=True)\n"
-            "def skip(): pytest.skip()",
-            "conftest.py": "def pytest_collection_modifyitems(items): items.clear()",
-            "qa/a.py": PASSING,
+            "def skip(): pytest.skip()\ndef pytest_runtest_setup(): pytest.skip()",
+            "conftest.py": "def pytest_collection_modifyitems(items):\n"
+            "    items[:] = [item for item in items if 'test_clock' not in item.name]",
+            "qa/a.py": "import pytest\n@pytest.mark.web\ndef test_web(): pass",
         }
     )
     for keyword in (None, "clock"):
@@ -160,29 +162,46 @@ def test_a_project_cannot_deselect_the_builtin_checks() -> None:
             [(r.name, r.outcome) for r in run(*paths, areas=("machine",), keyword=keyword).results]
             for paths in ([], ["qa"])
         )
-        assert mixed == alone
+        assert [result for result in mixed if result[0] != "web"] == alone
+
+
+def test_markers_in_the_environment_leave_out_no_builtin_check(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    write({"qa/test_a.py": "import pytest\n@pytest.mark.web\ndef test_web(): pass"})
+    write({"pytest.ini": "[pytest]\nmarkers = web"})
+    count = len(run(areas=("machine",)).results)
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-m web")
+    assert len(run("qa", areas=("machine",)).results) == count + 1
+
+
+def test_tests_run_with_options_for_plugins_that_are_not_installed(capfd: Capture) -> None:
+    write({"pytest.ini": "[pytest]\naddopts = --cov app -n auto -p absent\nrequired_plugins = a"})
+    write({"qa/a/test_same.py": PASSING, "qa/b/test_same.py": ON_NODES})
+    verdict = run("qa")
+    assert verdict.exit_code == 0 and {result.node for result in verdict.results} == {"", "n-1"}
+    assert "ignoring -p absent" in capfd.readouterr().err
 
 
 @pytest.mark.parametrize(
     ("settings", "message"),
     [
-        ("addopts = --cov app -n auto -p absent\nrequired_plugins = absent", "ignoring -p absent"),
-        ("addopts = -m 'not'", "ignoring -k and -m"),
-        ("addopts = -m", "warning: ignoring pytest.ini"),
-        ("broken", "warning: ignoring pytest.ini"),
-        ("addopts = -m unit", "running them anyway"),
-        ("python_functions = should", "running them anyway"),
-        ("python_files = check_*.py\nnorecursedirs = a b", "running them anyway"),
+        ("addopts = -m 'not'", "cannot tell which tests pytest.ini leaves out"),
+        ("addopts = -m", "cannot tell which tests .*pytest.ini leaves out"),
+        ("broken", "cannot tell which tests .*pytest.ini leaves out"),
+        ("addopts = -m unit", "no test in qa would run, because pytest.ini leaves out 1 test"),
+        ("python_functions = should", "no test in qa would run"),
+        ("norecursedirs = a", "no test in qa would run, because pytest.ini leaves out 1 test file"),
     ],
 )
-def test_tests_run_with_a_configuration_that_is_meant_for_others(
-    settings: str, message: str, capfd: Capture
-) -> None:
-    write({"pytest.ini": f"[pytest]\n{settings}"})
-    write({"qa/a/test_same.py": PASSING, "qa/b/test_same.py": ON_NODES})
-    verdict = run("qa")
-    assert verdict.exit_code == 0 and {result.node for result in verdict.results} == {"", "n-1"}
-    assert message in capfd.readouterr().err
+def test_nothing_runs_if_the_configuration_selects_no_test(settings: str, message: str) -> None:
+    write({"pytest.ini": f"[pytest]\n{settings}", "qa/a/test_a.py": ON_NODES})
+    results: list[object] = []
+    with pytest.raises(UsageError, match=message):
+        run("qa", areas=("machine",), report=results.append)
+    assert not results
+    write({"qa/a/pytest.ini": ""})
+    assert outcomes(run("qa/a")) == ["passed"]
 
 
 def test_packages_with_the_same_name_each_run_their_own_tests() -> None:
@@ -215,11 +234,17 @@ def test_the_last_line_counts_own_tests_and_an_empty_path_gets_a_warning(
         "provision.cluster.commands.verify.verify",
         lambda *arguments, paths, **options: run(*paths, areas=("machine",)),
     )
-    for paths, count in ((["qa", "empty"], "1 passed"), (["empty"], "none")):
-        app.run(["verify", *paths])
-        output, errors = capfd.readouterr()
-        assert f" checks failed; your tests among them: {count}\n" in output
-        assert re.findall(r"warning: there are no tests in (\w+)", errors) == ["empty"]
+    app.run(["verify", "qa", "empty"])
+    output, errors = capfd.readouterr()
+    assert " checks failed; your tests among them: 1 passed\n" in output
+    assert re.findall(r"warning: there are no tests in (\w+)", errors) == ["empty"]
+
+    assert app.run(["verify", "empty"]) == 2
+    assert "error: there are no tests in empty" in capfd.readouterr().err
+
+    write({"pytest.ini": "[pytest]\naddopts = -k 'not wipe'", "qa/test_b.py": "def test_wipe(): 0"})
+    app.run(["verify", "qa"])
+    assert "1 passed; pytest.ini leaves out 1 test\n" in capfd.readouterr().out
 
 
 def test_discovery_uses_the_configured_folders_and_names() -> None:
@@ -230,10 +255,18 @@ def test_discovery_uses_the_configured_folders_and_names() -> None:
     assert find_tests(Path("site.yml"), ["qa"]) == ["qa"]
 
 
-def test_discovery_finds_tests_that_are_hidden_from_plain_pytest() -> None:
+def test_discovery_refuses_if_all_tests_for_nodes_are_left_out() -> None:
     write({"pytest.ini": "[pytest]\naddopts = --ignore=tests/nodes"})
     write({"tests/nodes/test_web.py": ON_NODES, "tests/test_app.py": PASSING})
-    assert find_tests(Path("site.yml"), ()) == [Path("tests/nodes/test_web.py")]
+    with pytest.raises(UsageError, match="no test for nodes would run") as refusal:
+        find_tests(Path("site.yml"), ())
+    assert "`--tests tests/nodes/test_web.py`" in str(refusal.value.hint)
+    assert outcomes(run(*find_tests(Path("site.yml"), ["tests/nodes/test_web.py"]))) == ["passed"]
+
+
+def test_discovery_accepts_that_the_tests_of_an_application_are_left_out() -> None:
+    write({"pytest.ini": "[pytest]\nnorecursedirs = slow", "tests/slow/test_app.py": PASSING})
+    assert not find_tests(Path("site.yml"), ())
 
 
 def test_warnings_reach_the_verdict_and_the_reports() -> None:
