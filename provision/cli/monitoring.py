@@ -12,7 +12,6 @@ from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import gated, open_cluster, open_target
 from provision.cli.output import heading, steps, table
-from provision.notices import Notice
 from provision.terminal import clean
 
 
@@ -63,21 +62,12 @@ def install(ctx: click.Context, /, node: str | None) -> None:
 def status(ctx: click.Context, /, as_json: bool) -> int:
     """Show Prometheus's targets and alerts.
 
-    The exit code is 2 if a target is down or an alert is firing. Pending alerts do not count, and
-    BackupsStopped counts only if you have set monitoring_backup_hours.
+    The exit code is 2 if a target is down or an alert is firing. Pending alerts do not count.
     """
     from provision.cluster.commands.monitoring import monitoring_status
     from provision.verify.checks.monitoring import jobs_of
 
     state = monitoring_status(settings(ctx).workspace, settings(ctx).cluster)
-    if state.suspicions:
-        click.echo(
-            Notice.warning(
-                "backups may have stopped; set monitoring_backup_hours to the longest time "
-                "between your backups, and this command fails when one is overdue"
-            ),
-            err=True,
-        )
     if as_json:
         document = {
             "prometheus": state.prometheus.name,

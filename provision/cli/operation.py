@@ -129,9 +129,7 @@ def consent(*, yes: bool, delete_volumes: bool = False, option: str = "--yes") -
     asks = bool(sys.stdin and sys.stdin.isatty())
     if ctx := click.get_current_context(silent=True):
         delete_volumes = delete_volumes or settings(ctx).delete_volumes
-        if settings(ctx).yes:
-            # No older script has this option, so it needs no exception for ``terminal_only`` steps.
-            yes = asks = True
+        yes = yes or settings(ctx).yes
     prompt = partial(confirm, yes=False) if asks else None
     return Consent(yes, delete_volumes, click.echo, prompt, option)
 

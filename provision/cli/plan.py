@@ -10,10 +10,11 @@ import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.operation import delete_volumes_option
-from provision.cli.output import fitted, heading, node_table, paragraph, steps
+from provision.cli.output import heading, node_table, paragraph, steps
 from provision.cli.shape_options import pairs, request_from, shape_options, up_command
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.cluster.model.changes import Kind, Verb
+from provision.errors import ProvisionError, UsageError
 from provision.notices import Notice, as_notice
 from provision.terminal import clean, quantity
 
@@ -102,10 +103,9 @@ def command(
 ) -> int:
     """Show what `up` and `bootstrap` would change.
 
-    This command takes the options of `provision up`, and refuses what `up` would refuse. If only a
-    requirement is missing, such as memory on this host, it warns instead. It names the volumes,
-    containers and services that would stop, move or be deleted. Nothing changes, so --yes,
-    --delete-volumes and --timeout have no effect.
+    This command takes the options of `provision up`, and exits with 2 if `up` would refuse them.
+    It names the volumes, containers and services that would stop, move or be deleted. Nothing
+    changes, so --yes, --delete-volumes and --timeout have no effect.
 
     \b
     Examples:
@@ -123,18 +123,18 @@ def command(
         click.echo(json.dumps(_document(name, result), indent=2))
     else:
         show_whole(name, result)
-        if commands := _next_steps(result, options):
+        if not result.failures and (commands := _next_steps(result, options)):
             steps(commands)
-    for server, error in result.failures.items():
-        warning = _fitted_warning(f"`up` would refuse {server}: {error.render()}")
-        settings(ctx).warn(warning.message)
+    if result.failures:
+        raise _refusal(result.failures)
     return 3 if exit_on_change and result.changes else 0
 
 
-def _fitted_warning(message: str) -> Notice:
-    """Return a warning that is wrapped for the terminal, where its severity takes up room too."""
-    lines = fitted(Notice.warning(message))
-    return as_notice(lines) or Notice.warning(lines)
+def _refusal(failures: Mapping[str, ProvisionError]) -> UsageError:
+    """Return one error for everything that `up` would refuse."""
+    lines = [f"`up` would refuse {name}: {error.message}" for name, error in failures.items()]
+    hints = dict.fromkeys(error.hint for error in failures.values() if error.hint)
+    return UsageError("\n".join(lines), hint="; ".join(hints) or None)
 
 
 def _show_waits(machine: str, line: str) -> None:

@@ -36,7 +36,7 @@ def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
             settings(ctx).workspace,
             name,
             output=output,
-            consent=consent(yes=delete_volumes, delete_volumes=delete_volumes),
+            consent=consent(yes=False, delete_volumes=delete_volumes),
         )
     click.echo(f"stopped cluster {name}" if machines else f"cluster {name} is already stopped")
     steps([("provision start", "start it again")])

@@ -141,17 +141,8 @@ def test_a_person_is_locked_out_although_consul_cannot_rotate_its_secrets(unform
     assert Grants(lab.store).find("ann").revoked
 
 
-@pytest.mark.parametrize(
-    ("variables", "alert", "code"),
-    [
-        ("", "BackupsStopped", 0),
-        ("monitoring_backup_hours: 36", "BackupsStopped", 2),
-        ("", "NodeDown", 2),
-    ],
-)
-def test_weekly_backups_do_not_fail_the_status_of_the_monitoring(
-    lab, monkeypatch, variables, alert, code
-):
+@pytest.mark.parametrize("alert", ["BackupsStopped", "NodeDown"])
+def test_each_firing_alert_fails_the_status_of_the_monitoring(lab, monkeypatch, alert):
     def health(view, *_):
         return {node.name: dict.fromkeys(monitoring.JOBS, "") for node in view.nodes}
 
@@ -160,24 +151,4 @@ def test_weekly_backups_do_not_fail_the_status_of_the_monitoring(
     monkeypatch.setattr("provision.cluster.commands.monitoring.prometheus_of", lambda _: first)
     monkeypatch.setattr(monitoring, "collected_health", health)
     monkeypatch.setattr(monitoring, "alerts", lambda *_: [firing])
-    write({lab.store.secrets.with_name("own.yml"): variables})
-    output = lab.run("monitoring status", code)
-    assert alert in output
-    assert ("warning: backups may have stopped" in output) == (code == 0)
-
-
-@pytest.mark.parametrize(
-    "line",
-    [
-        "node drain 3",
-        "node pause 3",
-        "node label 3 disk=ssd",
-        "machine stop lab-node-3",
-        "machine kill lab-node-3",
-        "machine restart lab-node-3",
-    ],
-)
-def test_maintenance_without_a_terminal_asks_no_question_about_an_anonymous_volume(lab, line):
-    lab.create_service("plain", "")
-    assert lab.running("plain")[0].machine is lab[3]
-    lab.run(line)
+    assert alert in lab.run("monitoring status", 2)

@@ -148,7 +148,7 @@ def regenerate_certs(
     from provision.cluster.commands.machine.lifecycle import regenerate
 
     machines = find_machines(ctx, names)
-    answers = consent(yes=force, delete_volumes=force, option="--force")
+    answers = consent(yes=force, option="--force")
     with open_output(ctx) as output:
         regenerate(
             machines,

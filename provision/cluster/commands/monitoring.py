@@ -12,7 +12,6 @@ from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.change import Target, change_cluster
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.node_variables import declared_variables
 from provision.cluster.nodes.data import last_backup
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
@@ -42,29 +41,19 @@ class MonitoringStatus:
 
     Parameters:
         health: the error of each job by node, or "" if the job works.
-        has_backup_limit: whether the user has set ``monitoring_backup_hours``. Its default only
-            guesses the schedule of backups.
     """
 
     prometheus: Node
     health: Mapping[str, Mapping[str, str]]
     alerts: Sequence[Alert]
-    has_backup_limit: bool = True
-
-    @property
-    def suspicions(self) -> list[Alert]:
-        """Return the firing alerts that are only warnings."""
-        if self.has_backup_limit:
-            return []
-        return [a for a in self.alerts if a.name == "BackupsStopped" and a.state == "firing"]
 
     @property
     def healthy(self) -> bool:
-        """Return whether all nodes provide their metrics and no alert shows a fault."""
+        """Return whether all nodes provide their metrics and no alert is firing."""
         expected_jobs = monitoring.jobs_of(self.prometheus)
         errors = [jobs.get(job) for jobs in self.health.values() for job in expected_jobs]
-        faults = [a for a in self.alerts if a.state == "firing" and a not in self.suspicions]
-        return all(error == "" for error in errors) and not faults
+        is_firing = any(alert.state == "firing" for alert in self.alerts)
+        return all(error == "" for error in errors) and not is_firing
 
 
 def install_prometheus(target: Target, node: str | None) -> Node:
@@ -123,7 +112,7 @@ def plan(snapshot: MonitoringSnapshot) -> list[Step[Operation]]:
         expected.append(Effect(Verb.STOP, Kind.PROGRAM, "Prometheus", previous, "its metrics stay"))
     configuration = ConfigureEngines("monitoring", expected=expected)
     steps = [Declare(host), configuration, AwaitMetrics(host)]
-    return [replace(step, terminal_only=True, as_repair=False) for step in steps]
+    return [replace(step, as_repair=False) for step in steps]
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,8 +184,7 @@ def monitoring_status(workspace: Path, name: str) -> MonitoringStatus:
     except NoAnswer as error:
         hint = "run `provision monitoring install` to install it again, on this or another node"
         raise MachineError(str(error), hint=hint) from error
-    has_backup_limit = "monitoring_backup_hours" in declared_variables(cluster, prometheus.name)
-    return MonitoringStatus(prometheus, health, alerts, has_backup_limit)
+    return MonitoringStatus(prometheus, health, alerts)
 
 
 def _saved_prometheus_node(cluster: Cluster) -> Node | None:

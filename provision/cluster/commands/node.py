@@ -64,7 +64,6 @@ def set_availability(
         moves = evacuation(operation, found, wait or 0, removed=False) if evacuation else []
         snapshot = observe_member(operation, found.name)
         planned = plan_availability(snapshot, found.name, availability, wait, _effects(moves))
-        planned = with_approval(planned, terminal_only=True)
         return _after_moves(moves, planned) if evacuation else planned
 
     change_cluster(target, Operation, steps)
@@ -178,7 +177,7 @@ def upgrade(
             operation.progress("this command has no updates to install, and no reboot is needed")
         elif not planned:
             operation.progress("there are no updates, and no reboot is needed")
-        return with_approval(planned, "Upgrade these nodes?" if consent.prompt else "")
+        return planned
 
     change_cluster(target, Operation, steps, consent=consent)
     return omissions
@@ -190,13 +189,12 @@ def _play(playbook: OwnPlaybook, cluster: Cluster, name: str) -> int:
 
 
 def _change(target: Target, node: str, steps: Callable[[Operation, str], NodesPlan]) -> None:
-    """Run the steps for one node. They need approval only on a terminal."""
+    """Run the steps for one node, which may be named by its number."""
 
-    def approvable(operation: Operation) -> list[Step[Operation]]:
-        name = operation.cluster.node(node).name
-        return with_approval(steps(operation, name), terminal_only=True)
+    def plan(operation: Operation) -> NodesPlan:
+        return steps(operation, operation.cluster.node(node).name)
 
-    change_cluster(target, Operation, approvable)
+    change_cluster(target, Operation, plan)
 
 
 def _effects(moves: Sequence[Step[Operation]]) -> list[Effect]:

@@ -22,7 +22,7 @@ from provision.cluster.steps.operation import convert_no_answer
 from provision.cluster.survey import effects
 from provision.cluster.survey.look import with_disks
 from provision.errors import ProvisionError
-from provision.machines.driver import DoesNotFit, Progress
+from provision.machines.driver import Progress
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 
@@ -41,10 +41,11 @@ def plan(
 ) -> UpPlan:
     """Return the changes that `up` would make with the same arguments.
 
-    If all machines stay as they are, the plan also contains the changes of `bootstrap`.
+    If all machines stay as they are, the plan also contains the changes of `bootstrap`. If `up`
+    would refuse a server or lacks a requirement, the plan is returned with these ``failures``.
 
     Raises:
-        UsageError: `up` would refuse the request. An unmet requirement is only a warning.
+        UsageError: `up` would refuse the request itself.
     """
     request = UpRequest(
         options, driver, driver_options or {}, install, project=project, variables=variables
@@ -52,15 +53,17 @@ def plan(
     with SessionPool() as sessions, convert_no_answer():
         declared = declare(ClusterStore(workspace, name), request)
         proposal = decide(observe_cluster(declared, sessions, progress))
+        failures = dict(proposal.failures)
         try:
             proposal = with_driver_warnings(with_requirements(proposal, request, sessions))
         except ProvisionError as obstacle:
-            proposal = replace(proposal, plan=_despite(proposal, obstacle))
+            proposal = replace(proposal, plan=_with_losses(proposal))
+            failures[f"cluster {name}"] = obstacle
         result = with_dry_run(proposal, sessions) if install else proposal.plan
-        return replace(result, failures=proposal.failures)
+        return replace(result, failures={**result.failures, **failures})
 
 
-def _despite(proposal: UpProposal, obstacle: ProvisionError) -> UpPlan:
+def _with_losses(proposal: UpProposal) -> UpPlan:
     """Return a plan that cannot run yet, with the losses that the nodes and their disks show."""
     result, present = proposal.plan, proposal.present
     leaving = result.nodes("remove")
@@ -70,6 +73,4 @@ def _despite(proposal: UpProposal, obstacle: ProvisionError) -> UpPlan:
         effects.refuse_stranded(survey, leaving)
         losses = effects.of_removal(survey, leaving)
         losses += saved_volumes.of_removal(present.store, leaving)
-    advice = f"; {obstacle.hint}" if isinstance(obstacle, DoesNotFit) else ""
-    warnings = [*result.warnings, f"`up` would refuse this plan: {obstacle.message}{advice}"]
-    return replace(result, effects=[*losses, *result.effects], warnings=warnings)
+    return replace(result, effects=[*losses, *result.effects])

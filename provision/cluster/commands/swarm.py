@@ -130,9 +130,4 @@ def _update(target: Target, step: Step[Operation]) -> None:
 
 
 def _change(target: Target, steps: Callable[[Operation], list[Step[Operation]]]) -> Any:
-    """Run steps that need approval only on a terminal."""
-
-    def approvable(operation: Operation) -> list[Step[Operation]]:
-        return with_approval(steps(operation), terminal_only=True)
-
-    return change_cluster(target, SwarmOperation, approvable)
+    return change_cluster(target, SwarmOperation, steps)

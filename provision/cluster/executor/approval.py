@@ -70,20 +70,18 @@ class Approval:
 
     def __init__(self, steps: Sequence[Step[Any]], consent: Consent) -> None:
         self._consent = consent
-        binding = [step for step in steps if self._is_binding(step)]
-        question = " ".join(dict.fromkeys(step.question for step in binding if step.question))
-        effects = list(dict.fromkeys(effect for step in binding for effect in step.effects()))
+        question = " ".join(dict.fromkeys(step.question for step in steps if step.question))
+        effects = list(dict.fromkeys(effect for step in steps for effect in step.effects()))
         will_ask = bool(question and consent.prompt) and not consent.yes
         for number, step in enumerate(steps, 1):
             if will_ask and len(steps) > 1:
                 consent.show(clean(f"{number}. {step.describe()}"))
             for line in step.details():
                 consent.show(clean(line))
-            if not self._is_binding(step):  # The others' effects come with the question.
-                for effect in step.effects():
-                    consent.show(str(effect))
         self._covers_questions = bool(question) or consent.yes
-        if not question and not self._loses_data_without_option(effects):
+        # Without a question, the command's name states the disruption, and only a loss needs more.
+        asks_about_loss = bool(consent.prompt) and self._loses_data_without_option(effects)
+        if not question and not asks_about_loss:
             consent = replace(consent, yes=True)
         consent.ask(effects, question or "Continue?")
         self.has_asked = not consent.yes
@@ -97,8 +95,7 @@ class Approval:
         has_new_loss = self._loses_data_without_option(new)
         exceeds_answer = bool(new) and self.has_asked
         has_new_question = bool(step.question) and not self._covers_questions
-        needs_new_consent = has_new_loss or exceeds_answer or has_new_question
-        if needs_new_consent and self._is_binding(step):
+        if has_new_loss or exceeds_answer or has_new_question:
             raise UsageError(
                 clean(f"did not {step.describe()}, because the cluster has changed since the plan")
                 + "".join(f"\n  {effect}" for effect in new),
@@ -113,9 +110,6 @@ class Approval:
 
     def _loses_data_without_option(self, effects: Sequence[Effect]) -> bool:
         return not self._consent.delete_volumes and any(effect.loses_data for effect in effects)
-
-    def _is_binding(self, step: Step[Any]) -> bool:
-        return bool(self._consent.prompt) or not step.terminal_only
 
 
 def carry_out(steps: Sequence[Step[Context]], context: Context, consent: Consent) -> Any:

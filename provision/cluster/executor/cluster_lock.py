@@ -9,11 +9,12 @@ from typing import Any
 from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
 from provision.agent.cluster.swarm_lock import run
 from provision.cluster.executor.lock import EXPIRY, Lock
-from provision.cluster.model.changes import Kind, Verb
+from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.steps.step import Reach, Step
-from provision.errors import ProvisionError
+from provision.errors import MachineError, ProvisionError
 from provision.notices import Notice
+from provision.terminal import clean
 from provision.threads import ThreadPool
 from provision.waiting import attempts
 
@@ -38,7 +39,7 @@ class ClusterLock:
         """Lock if the steps need that, and return whether a deployment may have outdated them."""
         if not _need_lock(steps):
             return False
-        if self.acquire(steps) and self._lock:
+        if self.acquire(steps, is_required=_require_lock(steps)) and self._lock:
             return self._lock.has_missed_changes(time.monotonic() - observed_at)
         return bool(self._lock and self._lock.has_waited)
 
@@ -46,7 +47,7 @@ class ClusterLock:
         """Lock again before an effect, because this machine may have slept or met an election."""
         is_due = _need_lock(steps) and step.effects() and step is not steps[0]
         if is_due and not (self._is_slow and step.is_repair):
-            self.acquire([step])
+            self.acquire([step], is_required=_require_lock(steps))
 
     def prepare_for(self, step: Step[Any], steps: Sequence[Step[Any]]) -> None:
         """Unlock if a step ends the quorum, because that is impossible afterward."""
@@ -54,19 +55,23 @@ class ClusterLock:
             leaving = {e.name for e in step.effects() if e.kind in (Kind.MACHINE, Kind.NODE)}
             self._managers.ask_last(leaving)
             is_final = leaving and all(other.reach is Reach.MACHINES for other in steps)
-            if any((e.verb, e.kind) == (Verb.DELETE, Kind.CLUSTER) for e in step.effects()) or (
+            if _deletes_cluster(step.effects()) or (
                 is_final and not self._managers.have_quorum_without(leaving)
             ):
                 self.release()
 
-    def acquire(self, steps: Sequence[Step[Any]] = ()) -> bool:
-        """Wait for the lock, and return whether this command has it. Repairs must work without.
+    def acquire(self, steps: Sequence[Step[Any]] = (), *, is_required: bool = False) -> bool:
+        """Wait for the lock, and return whether this command has it.
 
-        Steps that delete something wait for an error to pass, while a quorum of managers runs. One
-        that outlasts a lock, such as a full disk, also keeps deployments from storing theirs.
+        Except for repairs, this waits for an error to pass while a quorum of managers runs. A swarm
+        that still has no leader then needs no lock, because nobody can deploy to it.
+
+        Raises:
+            MachineError: the lock is required, and a swarm with a leader does not store it.
         """
-        deleting = next((s for s in steps if any(effect.destroys for effect in s.effects())), None)
-        retries = deleting and not deleting.is_repair and not self._is_broken
+        deleting = _first_deleting(steps)
+        deletes_outside_repair = deleting is not None and not deleting.is_repair
+        retries = (is_required or deletes_outside_repair) and not self._is_broken
         began, self._is_slow = time.monotonic(), False
         for elapsed in attempts(EXPIRY if retries else 0, 1):
             try:
@@ -86,6 +91,12 @@ class ClusterLock:
                 break
             if retries and not elapsed:
                 self._progress(Notice.note(f"trying to lock for up to {EXPIRY:g} s: {failure}"))
+        if is_required and self._has_leader():
+            raise MachineError(
+                clean(f"did not {steps[0].describe()}, because the cluster cannot be locked")
+                + f" against deployments: {failure}",
+                hint="run `provision status` to see why, then run the same command again",
+            )
         if not self._has_warned:
             self._has_warned = True
             self._progress(Notice.note(f"continuing without the cluster's lock: {failure}"))
@@ -96,12 +107,40 @@ class ClusterLock:
             self._lock.release()
         self._lock = None
 
+    def _has_leader(self) -> bool:
+        if not (self._lock and self._managers.have_quorum_without(self._managers.absent)):
+            return False
+        try:
+            self._managers("locks")
+        except NoAnswer, ProvisionError:
+            return False
+        return True
+
     def _request(self, *arguments: Any) -> Any:
         return self._managers(*arguments)  # They may be newer than the lock.
 
 
 def _need_lock(steps: Sequence[Step[Any]]) -> bool:
     return any(s.effects() or s.disturbs for s in steps if s.reach is not Reach.WORKSPACE)
+
+
+def _require_lock(steps: Sequence[Step[Any]]) -> bool:
+    """Return whether a plan must not run without the lock. Its first deletion decides, if any."""
+    effects = [effect for step in steps for effect in step.effects()]
+    if _deletes_cluster(effects):  # That includes whatever a deployment creates meanwhile.
+        return False
+    if deleting := _first_deleting(steps):
+        return not deleting.may_run_unlocked
+    only_switches_machines = all(step.reach is Reach.MACHINES for step in steps)
+    return not (only_switches_machines or any(step.may_run_unlocked for step in steps))
+
+
+def _first_deleting(steps: Sequence[Step[Any]]) -> Step[Any] | None:
+    return next((s for s in steps if any(effect.destroys for effect in s.effects())), None)
+
+
+def _deletes_cluster(effects: Sequence[Effect]) -> bool:
+    return any((effect.verb, effect.kind) == (Verb.DELETE, Kind.CLUSTER) for effect in effects)
 
 
 class NoManager(ProvisionError):

@@ -69,6 +69,7 @@ class _SetAvailability(NodeStep):
 
     availability = "active"
     repairs = True
+    may_run_unlocked = False
 
     def describe(self) -> str:
         return f"set the availability of {self.node} to {self.availability}"
@@ -216,6 +217,7 @@ class Leave(NodeStep):
     is_reachable: bool
 
     repairs = True
+    may_run_unlocked = False
 
     def describe(self) -> str:
         return f"take {self.node} out of the cluster"

@@ -39,15 +39,12 @@ class Step(ABC, Generic[Context]):
     Parameters:
         expected, notes: the effects and details that the planner knows.
         question: has to be answered before any step runs.
-        terminal_only: without a terminal, the step needs no approval. Scripts that were written
-            before its question existed keep working.
         as_repair: overrides ``repairs`` in this plan.
     """
 
     expected: Sequence[Effect] = ()
     notes: Sequence[str] = ()
     question: str = ""
-    terminal_only: bool = False
     as_repair: bool | None = None
 
     @abstractmethod
@@ -90,6 +87,11 @@ class Step(ABC, Generic[Context]):
     @property
     def is_repair(self) -> bool:
         return self.repairs if self.as_repair is None else self.as_repair
+
+    @property
+    def may_run_unlocked(self) -> bool:
+        """Whether its plan goes on if the swarm cannot store the cluster's lock."""
+        return self.is_repair
 
     @property
     def plays(self) -> bool:
@@ -144,6 +146,10 @@ class Wrapper(Step[Context]):
         return self.inner.is_repair
 
     @property
+    def may_run_unlocked(self) -> bool:
+        return self.inner.may_run_unlocked
+
+    @property
     def plays(self) -> bool:
         return self.inner.plays
 
@@ -152,8 +158,6 @@ class Wrapper(Step[Context]):
         return self.inner.restarts_docker
 
 
-def with_approval(
-    steps: Iterable[Step[Context]], question: str = "", *, terminal_only: bool = False
-) -> list[Step[Context]]:
-    """Return steps with the rule for their approval; ``Step`` explains the parameters."""
-    return [replace(step, question=question, terminal_only=terminal_only) for step in steps]
+def with_approval(steps: Iterable[Step[Context]], question: str = "") -> list[Step[Context]]:
+    """Return steps that run only after the answer to a question, or with --yes."""
+    return [replace(step, question=question) for step in steps]

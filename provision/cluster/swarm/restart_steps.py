@@ -51,6 +51,7 @@ class Maintain(Step[Operation]):
     tolerant: bool = False
 
     repairs = True
+    may_run_unlocked = False
     restarts_docker = True
 
     @property

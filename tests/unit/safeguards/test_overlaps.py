@@ -18,7 +18,7 @@ from provision.cluster.executor.lock import EXPIRY, nodes_locked
 from provision.cluster.model.changes import Effect
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import Reach
-from provision.errors import Unreachable, UsageError
+from provision.errors import MachineError, Unreachable, UsageError
 from provision.old_names.steps import function_step
 from provision.transport.pool import SessionPool
 from provision.verify.checks.programs import Trouble
@@ -176,10 +176,46 @@ def test_a_damaged_journal_is_named_and_kept(lab):
     assert journal.MOVE.exists(lab.store)
 
 
-def test_a_command_says_once_that_it_runs_unlocked(lab):
+@pytest.mark.parametrize(
+    "line", ["node remove 3 --yes", "node drain 3", "node upgrade", "node promote 2"]
+)
+def test_a_change_is_refused_while_a_working_swarm_does_not_store_its_lock(lab, line):
+    lab[3].write("updates", "kernel")
     with lab.at("POST /configs/create"):
-        assert lab.run("node remove 3 --yes").count("without the cluster's lock") == 1
+        lab.refuse(line, "the cluster cannot be locked", 1)
     assert EXPIRY < lab.now < 2 * EXPIRY
+
+
+@pytest.mark.parametrize("line", ["machine stop 3", "machine restart 3", "down --yes"])
+def test_a_way_out_says_once_that_it_runs_unlocked(lab, line):
+    with lab.at("POST /configs/create"):
+        assert lab.run(line).count("without the cluster's lock") == 1
+
+
+def test_a_step_without_a_deletion_waits_for_an_election(lab):
+    def elect():
+        if lab.now < 20:
+            raise refusal(503, "The swarm does not have a leader.")
+
+    listing = function_step("list", lambda: lab.swarm.names("configs"))
+    with lab.at("POST /configs/create", elect):
+        assert run(lab, lambda _: [listing]) == [CLUSTER]
+
+
+def test_a_later_step_is_refused_if_the_lock_cannot_be_regained(lab):
+    lost = []
+
+    def lose():
+        lab.swarm.rows["configs"].clear()
+        lost.append(CLUSTER)
+
+    def fill_disk():
+        if lost:
+            raise refusal(500, "no space left on device")
+
+    steps = [function_step("sleep", lose), function_step("stop", pytest.fail, [STOP])]
+    with lab.at("POST /configs/create", fill_disk), pytest.raises(MachineError, match="not stop"):
+        run(lab, lambda _: steps)
 
 
 @pytest.mark.parametrize("line", ["node remove 3", "up --nodes 2"])

@@ -75,7 +75,7 @@ def test_another_project_demotes_no_manager(unformed, monkeypatch):
 
 def test_only_unfinished_work_with_a_quorum_needs_the_lock(shop, monkeypatch):
     locks = []
-    monkeypatch.setattr(ClusterLock, "acquire", lambda _, steps=(): locks.extend(steps))
+    monkeypatch.setattr(ClusterLock, "acquire", lambda _, steps=(), **rules: locks.extend(steps))
     shop.run("up")
     shop.run("bootstrap")
     assert not locks
@@ -128,9 +128,9 @@ def test_up_keeps_a_temporary_volume_that_appears_before_a_restart(lab, monkeypa
 
 def test_a_plan_names_the_losses_of_a_cluster_without_a_quorum(shop):
     shop[1].power(on=False)
-    output = shop.run("plan --nodes 1")
+    output = shop.run("plan --nodes 1", 2)
     assert "will be deleted: volume data" in output
-    assert "`up` would refuse this plan" in output
+    assert "`up` would refuse cluster lab" in output
     shop.refuse("up --nodes 1 --check", "lab-node-1", 1)
 
 

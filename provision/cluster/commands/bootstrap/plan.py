@@ -10,12 +10,13 @@ from provision.access.snapshot import NodeState
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap import steps
 from provision.cluster.commands.bootstrap.forming import Attempt
+from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.steps.operation import Operation
-from provision.cluster.steps.step import Step, with_approval
+from provision.cluster.steps.step import Step
 from provision.cluster.survey.effects import of_removal
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.restart import of_restart
+from provision.cluster.swarm.restart_steps import effects_of
 from provision.verify.checks.containers import LostRules
 
 
@@ -64,7 +65,7 @@ def plan(
     is_first = _is_first(snapshot, declaration)
     parts = _parts(snapshot, declaration, requested, is_first=is_first)
     failed = [part for part in parts if not _runs_well(snapshot, part)]
-    planned = [
+    return [
         steps.Declare(attempt, declaration, is_first),
         *_repair_programs(snapshot, failed, attempt),
         steps.CheckNetwork(attempt, parts),
@@ -73,7 +74,6 @@ def plan(
         *_complete_swarm(snapshot, declaration, parts, attempt),
         steps.SaveSettings(attempt),
     ]
-    return with_approval(planned, terminal_only=True)
 
 
 def _form(
@@ -102,7 +102,7 @@ def _repair_programs(
 ) -> Iterator[Step[Operation]]:
     if failed:
         broken = [name for name in snapshot.restarting if snapshot.swarm_state(name) == "error"]
-        yield steps.RepairPrograms(attempt, failed, expected=of_restart(snapshot.survey, broken))
+        yield steps.RepairPrograms(attempt, failed, expected=_restarts(snapshot, broken))
 
 
 def _prepare_nodes(
@@ -126,10 +126,14 @@ def _complete_swarm(
         yield steps.JoinConsul(attempt)
     if faults := snapshot.forwarding_faults:
         without_rules = [fault.node for fault in faults if isinstance(fault, LostRules)]
-        expected = of_restart(snapshot.survey, without_rules)
+        expected = _restarts(snapshot, without_rules)
         yield steps.RepairForwarding(attempt, faults, expected=expected)
     cut_off = [name for name in snapshot.restarting if snapshot.swarm_state(name) != "error"]
-    yield steps.ResumeServices(attempt, cut_off, expected=of_restart(snapshot.survey, cut_off))
+    yield steps.ResumeServices(attempt, cut_off, expected=_restarts(snapshot, cut_off))
+
+
+def _restarts(snapshot: BootstrapSnapshot, names: Sequence[str]) -> list[Effect]:
+    return [effect for name in names for effect in effects_of(snapshot.survey, name)]
 
 
 def _is_first(snapshot: BootstrapSnapshot, declaration: Declaration) -> bool:

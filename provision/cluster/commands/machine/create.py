@@ -111,7 +111,7 @@ def create(
             CreateMachines(machines, names),
             _Claim(machine),
             *([rename] if node.is_server and machine.rename else []),
-            Install("docker", names, expected=effects_of(survey, node.name), terminal_only=True),
+            Install("docker", names, expected=effects_of(survey, node.name)),
         ]
 
     execute(workspace, cluster_name, plan, progress=progress)

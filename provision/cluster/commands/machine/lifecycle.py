@@ -87,7 +87,7 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Pr
 
 def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Step[Operation]]:
     snapshot = NodesSnapshot(execution.cluster.declaration, execution.survey_with(names))
-    return with_approval(plan_stop(snapshot, names, kill=kill), terminal_only=True)
+    return plan_stop(snapshot, names, kill=kill)
 
 
 def remove(machine: ClusterMachine, *, force: bool = False, progress: Progress) -> None:
@@ -163,7 +163,7 @@ def regenerate(
         question = f"Replace certificates and restart Docker on {', '.join(names)}?"
         return with_approval([issue], question)
 
-    consent = consent or Consent(yes=True, delete_volumes=True)
+    consent = consent or Consent(yes=True)
     _change(
         machines,
         plan,
@@ -185,7 +185,7 @@ def upgrade(
     def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
         snapshot = observe_machines(execution.operation(Operation), execution.survey, names)
         steps = swarm_plans.machine_upgrade(snapshot)
-        return [replace(step, as_repair=True) for step in with_approval(steps, terminal_only=True)]
+        return [replace(step, as_repair=True) for step in steps]
 
     _change(machines, plan, needs_docker=True, progress=progress, subscribers=subscribers)
 
@@ -201,7 +201,7 @@ def provision(
     def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
         docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(execution.store))
         configure = ConfigureEngines("docker", names, expected=_restarts(execution, names))
-        return with_approval([IssueCertificates(), configure], terminal_only=True)
+        return [IssueCertificates(), configure]
 
     _change(machines, plan, needs_docker=True, progress=progress, subscribers=subscribers)
 

@@ -41,7 +41,9 @@ def refusal(lab: CommandLine, *arguments: str) -> str:
 
 
 def effects(lab: CommandLine) -> set[tuple[str, str, str, bool]]:
-    plan = json.loads(lab.run("plan", "--nodes", "1", "--no-install", "--json").stdout)
+    # The effects are listed whether or not `up` could remove the node in its present state.
+    result = lab.run("plan", "--nodes", "1", "--no-install", "--json", expect=None)
+    plan = json.loads(result.stdout)
     return {(e["effect"], e["kind"], e["name"], e["loses_data"]) for e in plan["effects"]}
 
 

@@ -139,7 +139,7 @@ def test_each_command_refuses_a_key_that_contradicts_known_hosts(
         arguments = ["create", "--driver", "static", "--ip", "gate1", "db"]
     cluster = command_line(tmp_path)
     result = cluster.run(command, *arguments, expect=None)
-    assert (result.returncode == 0) == (command == "plan")  # It only warns.
+    assert result.returncode != 0
     assert "has another one for it" in " ".join(result.stderr.split())
     assert not (cluster.state / "servers.json").exists()
 

@@ -48,7 +48,7 @@ def test_a_plan_changes_nothing(lab: CommandLine) -> None:
     assert [(change["change"], change["node"]) for change in plan["changes"]] == [
         ("remove", lab.node(4))
     ]
-    lab.run("plan", "--nodes", "5", "--managers", "5", "--exit-on-change", expect=3)
+    lab.run("plan", "--nodes", "3", "--exit-on-change", expect=3)
     assert (lab.state / "state.json").read_bytes() == state
     assert "nothing would change" in lab.run("plan").stdout
 

@@ -1,0 +1,56 @@
+"""A loss needs --delete-volumes with and without a terminal, and a stated disruption nothing."""
+
+from __future__ import annotations
+
+import io
+
+import pytest
+
+from provision.cluster.model.changes import Effect, Kind, Verb
+from provision.cluster.swarm import restart_steps
+
+ENDING_TASKS = ["node drain 3", "machine stop 3", "machine kill 3", "machine restart 3", "stop"]
+
+
+class Terminal(io.StringIO):
+    def isatty(self):
+        return True
+
+
+@pytest.fixture
+def books(lab):
+    """Return a swarm whose service ``books`` has files in an anonymous volume on node 3."""
+    lab.create_service("books", "")
+    assert lab.running("books")[0].machine is lab[3]
+    return lab
+
+
+@pytest.mark.parametrize("line", ENDING_TASKS)
+def test_a_script_loses_an_anonymous_volume_only_with_the_option_of_the_hint(books, line):
+    for options in ("", "--yes", "--check --yes"):
+        books.refuse(f"{line} {options}", "add --delete-volumes")
+    assert "will be deleted: volume" in books.run(f"{line} --delete-volumes")
+
+
+def test_a_terminal_asks_about_the_same_loss(books, monkeypatch):
+    monkeypatch.setattr("sys.stdin", Terminal("n\ny\n"))
+    with books.unchanged():
+        code, output = books.attempt("node drain 3")
+    assert code and "This deletes data for good" in output
+    books.run("node drain 3")
+    assert books[3].entry["Availability"] == "drain"
+
+
+@pytest.mark.parametrize("has_terminal", [False, True])
+@pytest.mark.parametrize("line", [*ENDING_TASKS, "node label 3 disk=ssd", "node upgrade"])
+def test_a_disruption_that_the_command_names_needs_no_answer(lab, monkeypatch, line, has_terminal):
+    lab.create_service("web")
+    lab[3].write("updates", "kernel")
+    monkeypatch.setattr("sys.stdin", Terminal() if has_terminal else io.StringIO())
+    assert "[y/N]" not in lab.run(line)
+
+
+def test_forcing_new_certificates_gives_up_no_volume(lab, monkeypatch):
+    loss = Effect(Verb.DELETE, Kind.VOLUME, "scratch", lab[3].name, loses_data=True)
+    monkeypatch.setattr(restart_steps, "of_temporary_containers", lambda *_: [loss])
+    lab.refuse("machine regenerate-certs 3 --force", "add --delete-volumes")
