@@ -99,6 +99,8 @@ def run_playbooks(
     if not roles:  # The shipped roles hide their tokens, so their events need no search for them.
         inventory.consul = None
     extra = {**_controller_files(inventory), **cluster.variables, **(variables or {})}
+    machines = cluster.declaration.machines
+    extra["provision_created_machines"] = [m.name for m in machines if not m.is_server]
     if cluster.declaration.is_rehearsal:  # The logins of -e are those of the user's playbooks.
         extra = {name: value for name, value in extra.items() if name not in resolver.NAMES}
         for name in cluster.endpoints.keys() & inventory.hosts.keys():
