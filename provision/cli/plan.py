@@ -39,7 +39,7 @@ _OPTIONS = (
     ),
     click.option("--no-install", is_flag=True, help="Create machines without Docker and Consul."),
     click.option(
-        "-y", "--yes", is_flag=True, help="Remove, demote and reconfigure nodes without asking."
+        "-y", "--yes", is_flag=True, help="Adopt, remove and reconfigure nodes without asking."
     ),
     delete_volumes_option,
     click.option(
@@ -187,6 +187,8 @@ def show_whole(name: str, plan: UpPlan) -> None:
         paragraph(str(effect))
     if plan.old and any((c.verb, c.program) == ("restart", "docker") for c in plan.changes):
         paragraph(RESTART_NOTE)
+    for server, key in plan.new_servers.unknown_keys.items():
+        click.echo(clean(f"{server} has the unknown host key {key}"))
     notes = (Notice.note(text) for text in plan.notes)
     for line in (*plan.addresses, *notes, *(Notice.warning(text) for text in plan.warnings)):
         paragraph(clean(str(line)))

@@ -26,7 +26,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.survey.owner import FOUND, OWN, Mark
 from provision.cluster.survey.software import is_consul_unused
 from provision.errors import MachineError
-from provision.machines.driver import Endpoint, Progress
+from provision.machines.driver import Progress
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
 from provision.transport.pool import SessionPool
@@ -66,17 +66,16 @@ def mark_own_nodes(cluster: Cluster, sessions: Sessions, survey: Survey) -> None
     write_marks(cluster, sessions, survey, _marks(cluster, survey))
 
 
-def require_adoptable(cluster: Cluster, needed: Collection[str] = ()) -> dict[str, Endpoint]:
+def require_adoptable(cluster: Cluster, needed: Collection[str] = ()) -> servers.NewServers:
     """Like ``require_owner``, before a cluster is saved. Return the new servers that are needed."""
     owner.refuse_lost_secrets(cluster)
-    new, failures = servers.find_new(cluster, cluster.spec, lambda machine, line: None)
+    new, failures = servers.find_new_servers(cluster, cluster.spec, lambda machine, line: None)
     raise_failures({n: error for n, error in failures.items() if n in needed}, "cannot be adopted")
     with SessionPool() as sessions:
-        endpoints = {**cluster.endpoints, **new}
-        owner.refuse(
-            cluster, look(cluster, sessions, parts=["owner"], endpoints=endpoints, new=new)
-        )
-    return {name: endpoint for name, endpoint in new.items() if name in needed}
+        endpoints = cluster.endpoints | new.endpoints
+        marks = look(cluster, sessions, parts=["owner"], endpoints=endpoints, new=new.endpoints)
+        owner.refuse(cluster, marks)
+    return servers.NewServers({name: new.found[name] for name in needed if name in new.found})
 
 
 def announce_home(cluster: Cluster) -> list[str]:

@@ -25,7 +25,7 @@ from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, 
 from provision.cluster.model.request import absolute_image, is_same_image
 from provision.cluster.nodes.creation import check_prepare
 from provision.cluster.project.project_links import linked
-from provision.cluster.servers import require_free
+from provision.cluster.servers import ShownServers, require_free
 from provision.cluster.steps import ownership
 from provision.cluster.steps.common import RunPlaybook
 from provision.cluster.steps.operation import Operation
@@ -81,7 +81,8 @@ def create(
     Calling this again completes or repairs the machine.
 
     Raises:
-        UsageError: the name is in use or not valid, or the machine exists with different settings.
+        UsageError: the name is in use or not valid, or the machine exists with different settings,
+            or the caller has not agreed to the adoption of an existing server.
         MachineError: the machine could not be created, or Docker could not be installed. Run the
             same command again to continue.
     """
@@ -91,11 +92,15 @@ def create(
             hint="use up to 63 lower-case letters, digits and hyphens, as in a host name",
         )
 
+    shown = ShownServers()
+
     def plan(execution: Execution) -> list[Step[Operation]]:
         execution.cleanup.enter_context(linked(execution.store))
         cluster, names = _cluster_with(execution.store, machine, execution.progress), [machine.name]
         node, sessions = cluster.declaration.node(machine.name), execution.sessions
-        new = ownership.require_adoptable(cluster, names)
+        servers = ownership.require_adoptable(cluster, names)
+        shown.require_same(servers)
+        new = servers.endpoints
         refuse_lost_keys(cluster)
         check_prepare(cluster, [node.spec()])
         versions.read(cluster.store)  # It may be damaged.
@@ -105,10 +110,14 @@ def create(
         survey = look(cluster, sessions, parts=["engine"], endpoints=asked, new=new)
         operation = execution.operation_on(cluster, Operation)
         execution.context = operation.reporting_to(progress, subscribers)
-        machines, rename = Machines([node.spec()]), RunPlaybook("hostname", limit=names)
+        machines, rename = (
+            Machines([servers.pinned(node.spec())]),
+            RunPlaybook("hostname", limit=names),
+        )
+        question = servers.question() if servers else ""
         return [
             PrepareImage(machines, True, machine.engine, asks_versions=True),
-            CreateMachines(machines, names),
+            CreateMachines(machines, names, question=question, notes=servers.lines()),
             _Claim(machine),
             *([rename] if node.is_server and machine.rename else []),
             Install("docker", names, expected=effects_of(survey, node.name)),

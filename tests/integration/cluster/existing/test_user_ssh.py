@@ -29,6 +29,7 @@ from tests.integration.cluster.existing.servers import (
     command_line,
     existing_servers,
 )
+from tests.integration.command_line import provision
 from tests.ssh_home import SshHome, ssh_home
 from tests.waiting import eventually
 
@@ -167,11 +168,14 @@ def test_an_unknown_key_cannot_replace_a_pinned_one(
     home: SshHome, servers: list[Server], tmp_path: Path
 ) -> None:
     line, known = command_line(tmp_path), home.known_hosts.read_text()
-    line.run("up", "--no-install", "web")
-    assert "\nweb " in home.known_hosts.read_text()
+    command = ("--cluster", line.cluster, "up", "--no-install", "web")
+    refused = provision(*command, folder=tmp_path, expect=2, adopts=False)
+    assert fingerprint(public_key(servers[0], "ed25519")) in refused.stdout
+    assert not (line.state / "servers.json").exists()
+    line.run("up", "--no-install", "web", "--yes")
+    assert home.known_hosts.read_text() == known
     store = ClusterStore(tmp_path / ".provision", line.cluster)
     pinned = store.known_hosts.read_text()
-    home.known_hosts.write_text(known)
     assert "host-key" not in read_servers(["web"])[0].options
     # The same host name with other keys, at another address and then behind the same alias.
     home.configure(f"Host twin\n HostName {servers[0].address}\n HostKeyAlias twin")
