@@ -123,7 +123,7 @@ def command(
         click.echo(json.dumps(_document(name, result), indent=2))
     else:
         show_whole(name, result)
-        if not result.failures and (commands := _next_steps(result, options)):
+        if commands := _next_steps(result, options):
             steps(commands)
     if result.failures:
         raise _refusal(result.failures)

@@ -146,7 +146,7 @@ def test_servers_takes_a_list_or_an_inventory(up_calls: list[dict[str, Any]]) ->
 
 
 def test_plan_with_servers_suggests_the_new_spelling(capsys: Capture) -> None:
-    assert run(["plan", "--servers", "a=root@127.0.0.1:1"]) == 0
+    assert run(["plan", "--servers", "a=root@127.0.0.1:1"]) == 2
     output = capsys.readouterr()
     assert "provision up a=root@127.0.0.1:1" in output.out
     assert "`provision plan --servers` is deprecated" in output.err
