@@ -141,7 +141,6 @@ def test_plan_says_why_a_record_of_a_later_release_is_refused(lab, monkeypatch):
 
 OWN_VALUES = {
     "docker_restart": "unless-stopped",
-    "docker_warn_of_fallback": "by mail",
     "consul_containers": ["web", "db"],
     "docker_image": {"name": "web"},
 }

@@ -16,7 +16,7 @@ SET_BY_PROVISION = frozenset(
     """consul_acl_seed consul_gossip_key consul_remembered consul_tls_files
     docker_cluster_repository_url docker_cluster_source docker_cluster_version docker_restart
     docker_start docker_tls docker_tls_clients docker_tls_files docker_tls_keep docker_tls_port
-    docker_warn_of_fallback monitoring_host swarm_networks""".split()  # noqa: SIM905
+    monitoring_host swarm_networks""".split()  # noqa: SIM905
 )
 """Variables of the roles that commands or other keys of the file set."""
 

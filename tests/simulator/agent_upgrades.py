@@ -5,7 +5,7 @@ def _simulation(names):
     return "".join(f"Inst {name} [1] (2 Debian)\n" for name in (names or "").split())
 
 
-def simulate_engine(lab, machine, environment):
+def simulate_engine(lab, machine, environment, version):
     return _simulation(machine.read("engine-updates"))
 
 

@@ -25,14 +25,8 @@ ENGINE_PACKAGES = ("docker.io", "docker-ce")
 PREFERENCES = "/run/provision-upgrade.pref"
 """It is never removed, because an apt that waits for its lock has not read it yet."""
 
-DOCKER_PACKAGES = (
-    *ENGINE_PACKAGES,
-    "docker-cli",
-    "docker-ce-cli",
-    "containerd",
-    "containerd.io",
-    "runc",
-)
+_VERSIONED = (*ENGINE_PACKAGES, "docker-cli", "docker-ce-cli")
+DOCKER_PACKAGES = (*_VERSIONED, "containerd", "containerd.io", "runc")
 CONSUL_PACKAGES = ("consul", "consul-enterprise")
 _KEPT = " ".join((*DOCKER_PACKAGES, "moby-*", *CONSUL_PACKAGES))
 _PINS = (
@@ -43,17 +37,44 @@ _UPGRADE = ["upgrade", "--with-new-pkgs", "--fix-broken", "--no-remove"]
 _ARGS = {"lock_timeout": aptget.LOCK_TIMEOUT}
 
 
-def simulate_engine(environment: Dict[str, str]) -> Optional[str]:
-    """Return apt's simulation of an upgrade of Docker, or None if that is not from a package."""
+def simulate_engine(environment: Dict[str, str], version: str = "") -> Optional[str]:
+    """Return apt's simulation of an upgrade of Docker, or None if that is not from a package.
+
+    Parameters:
+        version: the prefix within which the Engine stays, such as ``28``.
+    """
     task = ModuleTask(_ARGS, env=environment)
     aptget.run(task, ["update"], aptget.LOCK_TIMEOUT)
     # After a killed upgrade, a package may be only unpacked.
     known = filter(None, map(dpkg.packages().find, DOCKER_PACKAGES))
     installed = [p.name for p in known if not p.status.endswith(("config-files", "not-installed"))]
-    if not set(installed) & set(ENGINE_PACKAGES):
+    engines = [name for name in installed if name in ENGINE_PACKAGES]
+    if not engines:
         return None
+    if version:
+        selected = _upgrade_within(task, engines[0], version)
+        installed = [f"{name}={selected}" if name in _VERSIONED else name for name in installed]
     words = ["install", "--simulate", "--only-upgrade", "--no-install-recommends", *installed]
     return aptget.run(task, words, aptget.LOCK_TIMEOUT, ("--allow-change-held-packages",)).stdout
+
+
+def _upgrade_within(task: ModuleTask, package: str, prefix: str) -> str:
+    """Return the newest version with a prefix, as the role docker selects it in upgrade.yml."""
+    command = ["apt-cache", "policy", package]
+    policy = task.run(command, env=aptget.ENVIRONMENT, must_succeed=True).stdout
+    installed, candidate = re.findall(r"(?:Installed|Candidate): (\S+)", policy)[:2]
+    # apt lists the newest version first. Those above its candidate are pinned away, and those
+    # below the installed one are downgrades.
+    table = re.findall(r"(?m)^ (?:[*]{3}| {3}) (\S+) ", policy)
+    start = table.index(candidate) if candidate in table else 0
+    end = [*table, installed].index(installed) + 1
+    for version in table[start:end]:
+        if re.match(rf"(\d+:)?{re.escape(prefix)}(?![\d:])", version):
+            return str(version)
+    raise ModuleFailed(
+        f"no upgrade leads from {package} {installed} to docker_version={prefix}; "
+        f"the newest version is {candidate}"
+    )
 
 
 def simulate_system(environment: Dict[str, str]) -> Optional[str]:

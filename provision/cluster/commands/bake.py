@@ -5,8 +5,8 @@ commits the node as an image. The name of the image contains a hash of all its s
 `up` finds the image again. The playbook also runs on the nodes that start from the image, to write
 their own configuration.
 
-An image in which Debian's package has replaced a failed download has a name of its own. A new
-cluster uses it only while that download still fails.
+An image in which Debian's package has replaced the vendor's has a name of its own. A new cluster
+uses it only while the vendor's site cannot be reached.
 """
 
 from __future__ import annotations
@@ -86,6 +86,7 @@ _UNBAKED_WARNING = Notice.warning(
     "none of its settings; the software is installed on each node instead"
 )
 _PROBE_ATTEMPTS, _PROBE_TIMEOUT = 3, 10
+_BLOCKED_BY_PROXY = (403, 407)
 
 
 @dataclass(frozen=True, slots=True)
@@ -310,8 +311,7 @@ def _answers(url: str) -> bool:
             urllib.request.urlopen(request, timeout=_PROBE_TIMEOUT).close()  # nosec B310
         except urllib.error.HTTPError as error:
             error.close()
-            if error.code < 500:
-                return error.code in (401, 404, 410)
+            return error.code not in _BLOCKED_BY_PROXY
         except OSError, HTTPException, ValueError:
             continue
         else:
@@ -371,7 +371,7 @@ def _install(
     prepare(cluster, specs, progress)
     create_missing(cluster, specs, progress)
     docker_tls.ensure(cluster)
-    variables = {**variables, "docker_start": False, "docker_warn_of_fallback": False}
+    variables = {**variables, "docker_start": False}
     run_playbooks(cluster, ["install"], subscribers=subscribers, variables=variables, roles=roles)
 
 

@@ -325,7 +325,7 @@ def _differences(
         if installed and docker and not _has_prefix(numbers(installed), numbers(docker)):
             hint = f'set docker_version to "{installed}"'
             if numbers(docker) > numbers(installed):
-                hint = "run `provision swarm upgrade --check` to see the newest available version"
+                hint = "run `provision swarm upgrade --check` to see the upgrade"
             yield node.name, f"Docker {docker} is declared, but {installed} is installed; {hint}"
 
 

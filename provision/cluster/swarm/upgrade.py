@@ -116,7 +116,9 @@ def observe_outdated(operation: Operation, rows: Sequence[Upgrade]) -> Outdated:
     """Look at the cluster if a node needs an upgrade. Raises MachineError if that cannot work."""
     entries = {row.entry.name: row.entry for row in rows if row.changes or row.is_started}
     if not entries:
-        operation.progress("all nodes have the latest version of their Docker packages")
+        is_limited = any(setting(operation.cluster, r.entry.name, "docker_version") for r in rows)
+        limit = " that docker_version allows" if is_limited else ""
+        operation.progress(f"all nodes have the latest version of their Docker packages{limit}")
         return Outdated({}, rolling.RollingSnapshot(Survey()))
     for row in (row for row in rows if row.changes):  # apt would fail only after the drain.
         node, packages = operation.cluster.node(row.entry.name), [c.name for c in row.changes]
@@ -148,7 +150,7 @@ def observe_machines(operation: Operation, survey: Survey, names: Sequence[str])
         running = view.run(node, "docker", "version", "-f", "{{.Server.Version}}").stdout.strip()
         try:
             return f"version {running}," not in installed or bool(package_changes(operation, node))
-        except MachineError:  # The playbook repairs or reports the cause.
+        except ProvisionError:  # The playbook repairs or reports the cause.
             return True
 
     unaffected = [
@@ -200,9 +202,12 @@ def package_changes(operation: Operation, node: Node) -> list[PackageChange]:
     This updates the node's package lists and changes nothing else.
 
     Raises:
-        MachineError: apt fails, or the Engine was not installed from a package.
+        MachineError: apt fails, the Engine was not installed from a package, or no upgrade leads
+            to the declared version.
     """
-    if (output := call_apt(operation, node, upgrades.simulate_engine)) is None:
+    declared = setting(operation.cluster, node.name, "docker_version") or ""
+    prefix = str(declared).rstrip(".*")
+    if (output := call_apt(operation, node, upgrades.simulate_engine, prefix)) is None:
         raise MachineError(
             "the Docker Engine was not installed from a package of Debian or Docker",
             host=node.name,
@@ -214,7 +219,7 @@ def package_changes(operation: Operation, node: Node) -> list[PackageChange]:
 
 
 def call_apt(
-    operation: Operation, node: Node, function: Callable[[dict[str, str]], str | None]
+    operation: Operation, node: Node, function: Callable[..., str | None], *arguments: str
 ) -> str | None:
     """Call a function of the agent's ``upgrades``, with more time than ``view.call`` allows."""
     environment = {}
@@ -223,18 +228,24 @@ def call_apt(
         environment = {str(name): str(value) for name, value in proxies.items()}
     request = {
         "function": "call",
-        "arguments": ["cluster.upgrades", function.__name__, [environment]],
+        "arguments": ["cluster.upgrades", function.__name__, [environment, *arguments]],
     }
     try:
         output: str | None = operation.module(node, "probe", request, TASK_TIMEOUT).get("answer")
     except MachineError as error:
-        error.hint = (
-            "run `provision up`, which removes provision's own entry for Docker's repository"
-            if re.search(r"Conflicting values set for option Signed-By.*docker", error.message)
-            else "correct the node's apt sources or packages"
-        )
+        error.hint = _apt_hint(error.message)
         raise
     return output
+
+
+def _apt_hint(message: str) -> str:
+    if re.search(r"Conflicting values set for option Signed-By.*docker", message):
+        return "run `provision up`, which removes provision's own entry for Docker's repository"
+    if "docker_version=" in message:
+        return (
+            "change or remove docker_version, which is `docker: {version: ...}` in provision.yaml"
+        )
+    return "correct the node's apt sources or packages"
 
 
 def parse_changes(output: str) -> list[PackageChange]:

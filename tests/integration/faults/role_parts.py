@@ -173,7 +173,7 @@ SETTINGS = {
 
 OTHER_SETTINGS = {
     "selects what is installed": """docker_source docker_cluster_source docker_cluster_version
-        docker_version docker_repository_url docker_cluster_repository_url docker_warn_of_fallback
+        docker_version docker_repository_url docker_cluster_repository_url
         docker_extra_packages docker_python_sdk docker_supported_systems
         docker_supported_architectures consul_source consul_version consul_default_version
         consul_remembered consul_release_url consul_checksums consul_mirror_url consul_file

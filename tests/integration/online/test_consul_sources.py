@@ -121,12 +121,20 @@ def test_a_requested_version_prevents_the_fallback(servers: Servers) -> None:
     assert servers.version() == ""
 
 
+def test_an_unreachable_mirror_is_not_replaced_by_debians_package(servers: Servers) -> None:
+    servers.faults[:] = [NO_ANSWER] * 3
+    assert "`-e consul_source=distribution`" in servers.play(expect=2)
+    assert servers.version() == ""
+
+
 def test_a_server_cannot_replace_the_pinned_release(servers: Servers) -> None:
     assert "3020eea3fdfd" in servers.play(expect=2, consul_version="2.0.3")
     assert servers.version() == ""
 
 
-def test_a_mirror_with_tls_may_have_its_own_build(servers: Servers, tmp_path: Path) -> None:
+def test_the_own_build_of_a_mirror_with_tls_needs_its_hash(
+    servers: Servers, tmp_path: Path
+) -> None:
     address, certificate, key = default_address(), tmp_path / "cert.pem", tmp_path / "key.pem"
     request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=mirror"]
     request += ["-addext", f"subjectAltName=IP:{address}", "-out", certificate, "-keyout", key]
@@ -141,10 +149,14 @@ def test_a_mirror_with_tls_may_have_its_own_build(servers: Servers, tmp_path: Pa
         threading.Thread(target=server.serve_forever, daemon=True).start()
         url = f"https://{address}:{server.server_port}"
         try:
-            output = servers.play(consul_version="2.0.3", consul_release_url=url)
+            output = servers.play(expect=2, consul_version="2.0.3", consul_release_url=url)
+            assert "set `consul_checksums: {consul_2.0.3_linux_amd64.zip: HASH}`" in output
+            assert servers.version() == ""
+            archive = Path(servers.archive("2.0.3"))
+            hashes = {archive.name: hashlib.sha256(archive.read_bytes()).hexdigest()}
+            servers.play(consul_version="2.0.3", consul_release_url=url, consul_checksums=hashes)
         finally:
             server.shutdown()
-    assert "is not HashiCorp's file" in output
     assert "2.0.3" in servers.version()
     servers.on("rm /usr/local/bin/consul")
 

@@ -29,7 +29,6 @@ pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.scenario, pytest.m
 
 SOURCES = "/etc/apt/sources.list.d"
 USERS_KEY = "/etc/apt/keyrings/docker.asc"
-FALLBACK = "/etc/docker/provision-fallback"
 NO_ANSWER = 0
 LOGIN = b"alice:se+cret"
 EARLIER_ENTRY = """Types: deb
@@ -155,14 +154,10 @@ def test_a_requested_version_prevents_the_fallback(servers: Servers) -> None:
     assert "changed=0" in output
 
 
-def test_a_new_cluster_falls_back_with_a_warning(servers: Servers) -> None:
-    servers.faults[:] = [503] * 3
-    output = servers.play("--check", "--diff")
-    assert "warning: Docker comes from the distribution" in output
-    assert FALLBACK in output and "answers with HTTP status 503" in output
-    servers.faults[:] = [503] * 3
-    output = servers.play("--check", docker_warn_of_fallback=False)
-    assert "Docker from the distribution" in output and "warning: Docker" not in output
+def test_an_unreachable_mirror_is_not_replaced_by_the_distribution(servers: Servers) -> None:
+    servers.faults[:] = [NO_ANSWER] * 3
+    output = servers.play(expect=2)
+    assert "`-e docker_source=distribution`" in output and "changed=0" in output
 
 
 def test_a_repository_without_the_release_is_not_left_in_apt(servers: Servers) -> None:

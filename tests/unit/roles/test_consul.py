@@ -347,6 +347,7 @@ def test_a_download_is_checked_against_the_users_hash_the_pinned_one_or_the_serv
     assert re.fullmatch("[0-9a-f]{64}", checksum(default))
     assert checksum(default, consul_checksums={f"consul_{default}_linux_amd64.zip": "ab"}) == "ab"
     assert checksum(default, consul_release_url="http://m") == checksum(default)
+    assert checksum(default, consul_release_url="https://m") == checksum(default)
     assert checksum("1.22.7", consul_release_url="http://m").endswith("consul_1.22.7_SHA256SUMS")
 
 

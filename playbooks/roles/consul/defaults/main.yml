@@ -5,7 +5,8 @@
 #   distribution  Debian's package. If the node's release has none, this one package is
 #                 installed from Debian bullseye, on the node's mirror or in Debian's archive.
 #   auto          keeps an installed Consul, and gives new nodes what the others have. A new cluster uses
-#                 release. Without consul_version, it falls back to distribution if the download fails.
+#                 release. Only machines that provision creates fall back to distribution, if no version is
+#                 requested and HashiCorp's own site cannot be reached at all.
 # To upgrade an installed Consul, use release with consul_version, or file. Nothing downgrades it.
 # On a node without an agent and without data, any newer requested version replaces the installed one.
 consul_source: auto

@@ -8,38 +8,31 @@
     lock_timeout: 600
 
 - name: Download the release
-  ansible.builtin.get_url:
-    url: "{{ consul_download_url }}/{{ consul_chosen_version }}/{{ consul_zip }}"
-    checksum: "sha256:{{ consul_zip_checksum }}"
-    dest: "/var/cache/{{ consul_zip }}"
-    owner: root
-    group: root
-    mode: "0644"
-    timeout: 30
-  register: consul_download
-  until: consul_download is not failed
-  retries: 2
-  delay: 3
-
-- name: Compare a mirror's release with the pinned hash
-  when:
-    - consul_has_trusted_mirror | bool
-    - consul_zip in consul_pinned_checksums
-    - not consul_checksums.get(consul_zip)
-    - not ansible_check_mode
   block:
-    - name: Read the hash of the download
-      ansible.builtin.stat:
-        path: "/var/cache/{{ consul_zip }}"
-        checksum_algorithm: sha256
-      register: consul_downloaded
-
-    - name: Warn about another build
-      ansible.builtin.debug:
+    - name: Download and verify the archive
+      ansible.builtin.get_url:
+        url: "{{ consul_download_url }}/{{ consul_chosen_version }}/{{ consul_zip }}"
+        checksum: "sha256:{{ consul_zip_checksum }}"
+        dest: "/var/cache/{{ consul_zip }}"
+        owner: root
+        group: root
+        mode: "0644"
+        timeout: 30
+      register: consul_download
+      until: consul_download is not failed
+      retries: 2
+      delay: 3
+  rescue:
+    - name: Report why the release cannot be used
+      ansible.builtin.fail:
         msg: >-
-          warning: {{ consul_zip }} from {{ consul_shown_url }} is not HashiCorp's file; if it is your own build, put its
-          SHA-256 hash into `consul_checksums`: {{ consul_downloaded.stat.checksum }}
-      when: consul_downloaded.stat.checksum != consul_pinned_checksums[consul_zip]
+          {{ consul_zip }} from {{ consul_shown_url }} cannot be installed on {{ inventory_hostname }}:
+          {{ consul_reason | regex_replace('[.]$', '') }}.
+          {{ 'If it is your own build, set `consul_checksums: {' ~ consul_zip ~ ': HASH}` to its SHA-256 hash.'
+             if consul_reason is search('checksum is wrong|did not match')
+             else 'Try again, or set consul_release_url to a mirror that has it.' }}
+      vars:
+        consul_reason: "{{ ansible_failed_result.msg | default('') | regex_replace('//[^/ ]*@', '//') }}"
 
 - name: Install the program
   ansible.builtin.unarchive:

@@ -20,6 +20,17 @@
 - name: Choose the version of Consul
   ansible.builtin.import_tasks: choose_version.yml
 
+- name: Check that a server does not follow the cluster's fallback
+  ansible.builtin.assert:
+    that: consul_is_created_machine | bool
+    fail_msg: >-
+      Consul cannot be installed on {{ inventory_hostname }}, because the other nodes have Debian's old package after a
+      failed download. Run `provision up -e consul_source=distribution` to accept it; `provision status` names the upgrades.
+    quiet: true
+  when:
+    - consul_cluster.fallback | default('') | length > 0
+    - consul_source == 'auto' and consul_chosen_source == 'distribution' and consul_needs_program | bool
+
 - name: Check that the release can be downloaded
   ansible.builtin.include_tasks: probe.yml
   when:

@@ -56,6 +56,12 @@ consul_mirror_version: 1.21.5
 
 consul_shown_url: "{{ consul_download_url | regex_replace('//[^/]*@', '//') }}"
 
+# Only a machine that provision has created may fall back to Debian's package. provision lists them.
+consul_is_created_machine: "{{ inventory_hostname in provision_created_machines | default([]) }}"
+
+# -1 stands for no answer. A proxy that blocks a site answers with 403 or 407. provision/cluster/commands/bake.py agrees.
+consul_unreachable_statuses: [-1, 403, 407]
+
 # provision reads the URL from this text, to find out whether a fallback is still necessary.
 consul_probe_failure: >-
   {{ consul_shown_url }}/{{ consul_chosen_version or consul_default_version }}/consul_{{
@@ -76,13 +82,8 @@ consul_architectures:
 consul_pinned_checksums:
   consul_2.0.3_linux_amd64.zip: 3020eea3fdfd939eb021ecaca105a1513af52b22e76f2ee97ea85acc6ff2f832
 
-# The user has chosen such a mirror, and nobody on the way can change its list. It may have a build of its own.
-consul_has_trusted_mirror: >-
-  {{ consul_download_url.startswith('https://')
-  and not (consul_download_url ~ '/').startswith('https://releases.hashicorp.com/') }}
-
 consul_zip_checksum: >-
-  {{ consul_checksums.get(consul_zip) or (not consul_has_trusted_mirror | bool and consul_pinned_checksums.get(consul_zip))
+  {{ consul_checksums.get(consul_zip) or consul_pinned_checksums.get(consul_zip)
   or consul_download_url ~ '/' ~ consul_chosen_version ~ '/consul_' ~ consul_chosen_version ~ '_SHA256SUMS' }}
 
 consul_zip: >-

@@ -2,8 +2,8 @@
 # Source of Docker Engine:
 #   distribution  the distribution's package, docker.io
 #   docker-ce     Docker's own packages
-#   auto          keeps an installed Engine. Otherwise uses the source of the other nodes, or docker-ce. A new cluster
-#                 without docker_version falls back to distribution if Docker's repository cannot be reached.
+#   auto          keeps an installed Engine. Otherwise uses the source of the other nodes, or docker-ce. Only machines
+#                 that provision creates fall back to distribution, if Docker's own site cannot be reached at all.
 docker_source: auto
 
 # Source of the cluster's nodes that are not in the play: distribution or docker-ce. With auto, new nodes use it too.
@@ -12,7 +12,7 @@ docker_cluster_source: ""
 # Major version of the cluster's nodes. New nodes get it from docker-ce if it is offered and docker_version is empty.
 docker_cluster_version: ""
 
-# Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest.
+# Version of new installations and upgrades, such as 28 or 28.5.2. The default is the latest.
 docker_version: ""
 
 # Docker's package repository, or a mirror that has DISTRIBUTION/gpg and DISTRIBUTION/dists/.
@@ -20,9 +20,6 @@ docker_repository_url: "{{ docker_cluster_repository_url or 'https://download.do
 
 # The repository from which the cluster's nodes got Docker. provision sets it.
 docker_cluster_repository_url: ""
-
-# Show a fallback to the distribution's package as a warning. `provision up` disables this and prints its own.
-docker_warn_of_fallback: true
 
 # Additional packages to install with Docker Engine.
 docker_extra_packages: []

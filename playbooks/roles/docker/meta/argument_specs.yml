@@ -20,7 +20,7 @@ argument_specs:
       docker_version:
         type: str
         default: ""
-        description: Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest.
+        description: Version of new installations and upgrades, such as 28 or 28.5.2. The default is the latest.
       docker_repository_url:
         type: str
         default: "{{ docker_cluster_repository_url or 'https://download.docker.com/linux' }}"
@@ -29,10 +29,6 @@ argument_specs:
         type: str
         default: ""
         description: The repository from which the cluster's nodes got Docker. provision sets it.
-      docker_warn_of_fallback:
-        type: bool
-        default: true
-        description: Show a fallback to the distribution's package as a warning.
       docker_extra_packages:
         type: list
         elements: str

@@ -79,9 +79,7 @@
 
     - name: Install the selected version
       ansible.builtin.apt:
-        name: >-
-          {{ docker_packages_of_source[docker_chosen_source]
-             | map('regex_replace', '^(docker[.]io|docker-ce|docker(?:-ce)?-cli)$', '\1=' ~ docker_selected) | list }}
+        name: "{{ docker_selected_packages }}"
         install_recommends: false
         policy_rc_d: "{{ omit if docker_start | bool else 101 }}"
         lock_timeout: 600

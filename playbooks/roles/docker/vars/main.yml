@@ -20,6 +20,11 @@ docker_wanted_version: "{{ docker_version | string | regex_replace('[.*]+$', '')
 docker_has_wanted_version: >-
   {{ (docker_installed_version ~ '.').startswith(docker_wanted_version | regex_replace('^[0-9]+:|[^0-9.].*', '') ~ '.') }}
 
+# The packages of the source, with the Engine and its client at the version that a task has selected.
+docker_selected_packages: >-
+  {{ docker_packages_of_source[docker_chosen_source | default(docker_node_source)]
+     | map('regex_replace', '^(docker[.]io|docker-ce|docker(?:-ce)?-cli)$', '\1=' ~ docker_selected) | list }}
+
 # The cluster's version is only a preference, because a newer system may have no packages of it.
 docker_preferred_version: >-
   {{ docker_wanted_version
@@ -62,7 +67,11 @@ docker_entry_pattern: >-
       if docker_is_mirrored | bool else '.*docker.*/linux/' ~ ansible_facts['distribution'] | lower)
      ~ ' ' ~ ansible_facts['distribution_release'] }}
 
-# These answers mean that the URL is wrong. Firewalls and proxies answer with 403, 407 or 5xx.
+# Only a machine that provision has created may fall back to the distribution's package. provision lists them.
+docker_is_created_machine: "{{ inventory_hostname in provision_created_machines | default([]) }}"
+
+# -1 stands for no answer. A proxy that blocks a site answers with 403 or 407. provision/cluster/commands/bake.py agrees.
+docker_unreachable_statuses: [-1, 403, 407]
 docker_wrong_url_statuses: [401, 404, 410]
 docker_probe_failure: >-
   {{ docker_public_url }}/gpg

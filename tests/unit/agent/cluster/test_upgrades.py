@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import sys
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -14,6 +15,7 @@ from provision.agent.packages import aptget, dpkg
 from provision.agent.task import ModuleFailed
 from provision.cluster.swarm import upgrade
 from provision.cluster.swarm.upgrade import parse_changes
+from tests.unit.roles.selection import named_tasks, run_in_role
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not shutil.which("apt-get"), reason="needs apt")
@@ -71,8 +73,67 @@ def test_docker_consul_and_the_users_holds_keep_their_versions(root):
 def test_only_dockers_own_interrupted_installation_needs_its_upgrade(root, monkeypatch, state):
     other = stanza("interrupted", 1, "Status: install ok unpacked")
     (root / "status").write_text(other + stanza("docker.io", 2, f"Status: install ok {state}"))
-    monkeypatch.setattr(upgrade, "call_apt", lambda operation, node, function: function({}))
-    assert bool(upgrade.package_changes(None, None)) == (state == "unpacked")
+    assert bool(planned_changes(monkeypatch, None)) == (state == "unpacked")
+
+
+def planned_changes(monkeypatch, declared):
+    def call_apt(operation, node, function, *arguments):
+        return function({}, *arguments)
+
+    monkeypatch.setattr(upgrade, "call_apt", call_apt)
+    monkeypatch.setattr(upgrade, "setting", lambda cluster, node, name: declared)
+    return upgrade.package_changes(SimpleNamespace(cluster=None), SimpleNamespace(name="a"))
+
+
+@pytest.fixture
+def docker_28(root):
+    """Install Docker 28.1.1, and offer older and newer versions. The owner excludes 30."""
+    packages = ("docker-ce", "docker-ce-cli")
+    versions = ("27.5.1", "28.1.0", "28.1.2", "28.10.0", "29.0.1", "30.0.0")
+    installed = (stanza(name, "5:28.1.1-1", "Status: install ok installed") for name in packages)
+    (root / "status").write_text("".join(installed))
+    (root / "source/Packages").write_text(
+        "".join(
+            stanza(name, f"5:{version}-1", f"Filename: {name}{version}.deb\nSize: 1")
+            for name in packages
+            for version in versions
+        )
+    )
+    pin = "Package: docker-ce*\nPin: version 5:30*\nPin-Priority: -1\n"
+    (root / "etc/apt/preferences").write_text(pin)
+
+
+def upgrade_by_role(root, declared):
+    """Return the run of the role's tasks that select the packages of an upgrade."""
+    (block,) = named_tasks("docker", "upgrade.yml", "Upgrade within docker_version")
+    block["block"][-1] = {"debug": {"msg": block["block"][-1]["ansible.builtin.apt"]["name"]}}
+    block["environment"] = {"APT_CONFIG": str(root / "config")}
+    variables = {"docker_version": declared, "docker_node_source": "docker-ce"}
+    variables["ansible_facts"] = {"distribution": "Ubuntu"}
+    return run_in_role(root, "docker", [block], extra_vars=variables)
+
+
+@pytest.mark.usefixtures("docker_28")
+@pytest.mark.parametrize(
+    ("declared", "version"),
+    [(28, "28.10.0"), ("28.1.*", "28.1.2"), ("5:28.1.1-1", "28.1.1"), ("29", "29.0.1")],
+)
+def test_an_upgrade_stays_within_the_declared_version(root, monkeypatch, declared, version):
+    pinned = [f"docker-ce=5:{version}-1", f"docker-ce-cli=5:{version}-1"]
+    planned = sorted(f"{c.name}={c.new}" for c in planned_changes(monkeypatch, declared))
+    assert planned == ([] if version == "28.1.1" else sorted(pinned))
+    assert upgrade_by_role(root, declared).messages("a") == [[*pinned, "containerd.io"]]
+
+
+@pytest.mark.usefixtures("docker_28")
+@pytest.mark.parametrize("declared", ["27", "28.1.0", "30", "31"])
+def test_an_upgrade_that_cannot_end_at_the_declared_version_fails(root, monkeypatch, declared):
+    with pytest.raises(ModuleFailed, match=rf"28\.1\.1-1 to docker_version={declared};"):
+        planned_changes(monkeypatch, declared)
+    assert (
+        "no upgrade leads from 5:28.1.1-1"
+        in upgrade_by_role(root, declared).results("a")[-1]["msg"]
+    )
 
 
 def replace_apt(root, monkeypatch, script):

@@ -42,8 +42,7 @@ def test_every_setting_that_installation_tasks_read_affects_the_image(role: str)
     settings = yaml.safe_load((folder / "defaults" / "main.yml").read_text())
     used_settings = settings.keys() & set(re.findall(r"\w+", tasks))
     assert f"{role}_source" in used_settings
-    # `bake` sets these itself.
-    used_settings -= {"docker_warn_of_fallback", "consul_data_dir"}  # They select no software.
+    used_settings -= {"consul_data_dir"}  # It selects no software.
     assert used_settings <= {*SOFTWARE_VARIABLES, "docker_start", CONSUL, DOCKER_SOURCE}
 
 

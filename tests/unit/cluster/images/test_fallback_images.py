@@ -83,8 +83,10 @@ def bakery(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Bakery]:
         server.shutdown()
 
 
-@pytest.mark.parametrize("statuses", [[NO_ANSWER] * 3, [503] * 3, [403]])
-def test_a_fallback_is_reused_while_the_download_fails(bakery: Bakery, statuses: list[int]) -> None:
+@pytest.mark.parametrize("statuses", [[NO_ANSWER] * 3, [407], [403]])
+def test_a_fallback_is_reused_while_the_site_is_blocked(
+    bakery: Bakery, statuses: list[int]
+) -> None:
     fallback = bakery.fall_back()
     bakery.statuses[:] = statuses
     assert bakery.bake() == baking.Baked(fallback, is_new=False)
@@ -93,7 +95,7 @@ def test_a_fallback_is_reused_while_the_download_fails(bakery: Bakery, statuses:
 
 def test_a_new_cluster_gets_the_release_once_it_can_be_downloaded(bakery: Bakery) -> None:
     fallback = bakery.fall_back()
-    bakery.statuses[:] = [NO_ANSWER, 503]
+    bakery.statuses[:] = [NO_ANSWER, 503, 503, 503]
     baked = bakery.bake()
     assert baked.is_new and fallback == f"{baked.image}-fallback"
     assert bakery.bake() == baking.Baked(baked.image, is_new=False)

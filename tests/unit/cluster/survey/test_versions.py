@@ -267,9 +267,8 @@ def test_roles_omit_only_a_fallback_that_the_command_reports(
         **dict.fromkeys(
             ("docker_shown_url", "consul_probe_failure", "consul_installed_version"), ""
         ),
-        **dict.fromkeys(
-            ("docker_warn_of_fallback", "consul_cluster", "consul_follows_cluster"), False
-        ),
+        **dict.fromkeys(("consul_cluster", "consul_follows_cluster"), False),
+        "docker_fallback_warning": "Docker from the distribution",
         **({versions.REPORTS_FALLBACKS: True} if is_reported else {}),
     }
     shown = [task for task in tasks if note in str(task.get("ansible.builtin.debug"))]
