@@ -19,6 +19,7 @@ from provision.stacks.planning.fitting import fit
 from provision.stacks.planning.images import Images, written_name
 from provision.stacks.planning.mounts import Mounts
 from provision.stacks.planning.plan import StackPlan
+from provision.stacks.planning.review import reviewed
 from provision.stacks.planning.rollout import Rollout
 from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import StackSnapshot
@@ -48,7 +49,7 @@ def plan_deployment(snapshot: StackSnapshot, request: StackRequest) -> StackPlan
     without_command = [spec["Name"] for spec in stack.services if not container(spec).get("Args")]
     _choose_images(snapshot, stack, images, without_command)
     declared = _carried_over(plan, stack)
-    stack = fit(declared, snapshot, plan.warn)
+    stack = reviewed(plan, fit(declared, snapshot, plan.warn))
     _pin_images(snapshot, stack, images, without_command)
 
     absent = [name for name in snapshot.running if name not in _service_names(stack)]
