@@ -79,7 +79,7 @@ _STACK_HEADINGS = {
     "env_files",
     multiple=True,
     metavar="FILE",
-    help="Read variables from a file. Repeatable. [default: .env, unless -c is given]",
+    help="Read variables from a file. Repeatable. [default: .env]",
 )
 @click.option(
     "--profile",
@@ -148,9 +148,9 @@ def stack(
       provision deploy stack shop -c prod.yaml    # deploy another file
       provision deploy stack shop --check --diff  # show what would change
 
-    Without -c, the command reads compose.yaml or docker-compose.yml, its override file, and .env
-    from the current folder. ${VARIABLES} in the files get their values from the environment, or
-    else from .env or --env-file.
+    Without -c, the command reads compose.yaml or docker-compose.yml, and its override file, from
+    the current folder. ${VARIABLES} in the files get their values from the environment, or else
+    from .env or --env-file.
 
     By default, each service is pinned to the exact image that you deploy. It keeps that image until
     a deployment replaces its tasks, even if the tag moves to a newer image.
@@ -176,7 +176,7 @@ def stack(
             hint="remove one of the options",
         )
     inputs = project.find_files(name, files, env_files)
-    if not files:
+    if not files or inputs.is_dotenv_implied:
         progress("", f"using {', '.join([*inputs.compose, *inputs.variables])}")
     definition = project.read_project(
         name, inputs, os.environ, _warn, build=build, profiles=profiles
@@ -221,8 +221,8 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     web      a web service on port 8080 of every node
     traefik  Traefik on port 80 of every node, with routes from Consul's catalog
 
-    No registry is needed. The stacks read their variables, such as WEB_PAGE, from the environment.
-    Set those of Traefik in every deployment:
+    The stacks read their variables, such as WEB_PAGE, from the environment. Traefik keeps the value
+    of each variable that you do not set:
 
     \b
     TRAEFIK_ACME_EMAIL   get and renew certificates for HTTPS, on one node
@@ -249,30 +249,27 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     cluster = open_cluster(ctx)
     change_services(cluster, examples.plan(cluster, example, options, show))
     cluster = open_cluster(ctx)
-    if example == "traefik" and any(map(os.environ.get, ("TRAEFIK_ROUTES", "TRAEFIK_ACME_EMAIL"))):
+    values = examples.environment_of(cluster, example)
+    port = "8080" if example == "web" else values.get("TRAEFIK_PORT") or "80"
+    if example == "traefik" and any(map(values.get, ("TRAEFIK_ROUTES", "TRAEFIK_ACME_EMAIL"))):
         labels = {name: f"{name} ({at.address})" for name, at in cluster.endpoints.items()}
         names = examples.nodes_running(cluster, example)
         nodes = ", ".join(labels.get(name, name) for name in names) or "the nodes of its tasks"
         click.echo(f"traefik: HTTPS on port 443; point your DNS records at {nodes}")
         steps([("provision docker service logs traefik_traefik", "show Traefik's errors")])
     else:
-        summary = examples.EXAMPLES[example].summary.format(port=_example_port(example))
+        summary = examples.EXAMPLES[example].summary.format(port=port)
         click.echo(f"{example}: {summary}")
-        _show_example_commands(cluster, example)
+        _show_example_commands(cluster, example, port)
 
 
-def _example_port(name: str) -> str:
-    return "8080" if name == "web" else os.environ.get("TRAEFIK_PORT") or "80"
-
-
-def _show_example_commands(cluster: Cluster, name: str) -> None:
+def _show_example_commands(cluster: Cluster, name: str, port: str) -> None:
     from provision.stacks import examples
 
     node = next((node.name for node in cluster.nodes if node.availability == "active"), None)
     if node is None:
         return
     endpoint = cluster.endpoints[node]
-    port = _example_port(name)
     address = hostport.join(endpoint.address, port)
     commands = []
     if endpoint.published or endpoint.proxy:

@@ -6,18 +6,15 @@ import os
 import secrets
 import tempfile
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from provision.access.swarm import name_of_host
 from provision.access.swarm_reader import SwarmReader
-from provision.agent.docker.images import find_image
-from provision.agent.task import ModuleFailed
+from provision.agent.docker.networks import swarm_networks
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.availability import ask_registry
-from provision.cluster.images.names import add_name
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.push import LineProgress, nodes_without, push
 from provision.cluster.images.source import archive_source
@@ -26,23 +23,26 @@ from provision.cluster.project.project_file import FILE
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep, Step
 from provision.compose.stack import Stack
-from provision.errors import MachineError, ProvisionError, UsageError
-from provision.notices import Notice
+from provision.errors import UsageError
 from provision.resources import resource
 from provision.stacks import commands, project
 from provision.stacks.example_images import APPLETS as APPLETS
 from provision.stacks.example_images import (
     BUILT_TRAEFIK,
-    EARLIER_TRAEFIKS,
     OFFICIAL_TRAEFIK,
-    TRAEFIK_WHEEL,
+    UNSAFE_TRAEFIKS,
     add_traefik_files,
     add_web_files,
 )
 from provision.stacks.planning.images import written_name
 from provision.stacks.request import DeployOptions
-from provision.stacks.specs import Row, image_of
-from provision.stacks.traefik_inputs import PATHS, check_files, describe_dropped_files
+from provision.stacks.specs import Row, repository, with_names
+from provision.stacks.traefik_inputs import (
+    PATHS,
+    check_files,
+    keep_running_files,
+    running_variables,
+)
 from provision.threads import ThreadPool
 
 _TRAEFIK_FILES = {
@@ -102,27 +102,16 @@ EXAMPLES: Mapping[str, Example] = {
 
 @dataclass(frozen=True, slots=True)
 class LoadImage(Step[Operation]):
-    """Build an example's image. ``spare`` is an image on all nodes that serves if that fails."""
+    """Build an example's image."""
 
     example: Example
     progress: LineProgress
-    spare: str = ""
 
     def describe(self) -> str:
         return f"build {self.example.image}, and load it on the nodes"
 
     def run(self, operation: Operation, /) -> None:
-        try:
-            load_image(operation.cluster, self.example, self.progress)
-        except (MachineError, UsageError) as error:
-            if not self.spare:
-                raise
-            self.progress("", Notice.warning(f"cannot build {self.example.image}: {error.message}"))
-            self.progress("", _old_build_warning(self.spare, error.hint or "deploy again later"))
-
-
-def _old_build_warning(image: str, fix: str) -> str:
-    return Notice.warning(f"{image} may be a Traefik with a known bypass of authentication; {fix}")
+        load_image(operation.cluster, self.example, self.progress)
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,39 +122,21 @@ class Deploy(CheckableStep[Operation]):
     image: str
     options: DeployOptions
     progress: LineProgress
-    spare: str = ""
 
     def describe(self) -> str:
         return f"deploy stack {self.name}"
 
     def run(self, operation: Operation, /, *, check: bool = False) -> None:
         cluster = operation.cluster
-        image = self.image
-        if self.spare and not check and nodes_without(cluster, image):
-            image = self.spare
-        is_ours = image in (EXAMPLES[self.name].image, *EARLIER_TRAEFIKS)
-        is_unbuilt = check and is_ours and nodes_without(cluster, image)
+        is_ours = self.image == EXAMPLES[self.name].image
+        is_unbuilt = check and is_ours and nodes_without(cluster, self.image)
         commands.deploy(
             cluster,
-            _stack(cluster, self.name, image, check=check),
+            _stack(cluster, self.name, self.image, check=check),
             replace(self.options, check=check),
             lambda line: self.progress("", "dry run: " * check + line),
-            built={image: None} if is_unbuilt else {},
+            built={self.image: None} if is_unbuilt else {},
         )
-        if self.name == "traefik" and image in (OFFICIAL_TRAEFIK, BUILT_TRAEFIK) and not check:
-            _add_earlier_names(cluster)
-
-
-def _add_earlier_names(cluster: Cluster) -> None:
-    """Give Traefik's image the names of earlier releases, where they mean no other build."""
-    image = image_of(_service(cluster, "traefik")["Spec"])
-    for name in EARLIER_TRAEFIKS:
-        lacking = nodes_without(cluster, name)
-        for node in lacking if len(lacking) == len(cluster.endpoints) else ():
-            with suppress(ProvisionError, ModuleFailed):  # The example does not need these names.
-                engine = engine_of(cluster, node)
-                if row := find_image(engine, image):
-                    add_name(engine, row["Id"], name)
 
 
 def plan(
@@ -173,42 +144,57 @@ def plan(
 ) -> list[Step[Operation]]:
     """Plan a deployment. Invalid variables and a missing swarm are refused before the build."""
     example = EXAMPLES[name]
-    require(cluster, example)
     if name == "traefik":
         check_files(os.environ)
+    require(cluster, example, environment_of(cluster, name))
     (spec,) = _stack(cluster, name, example.image, check=True).services
-    running = _service(cluster, name).get("Spec")
-    if name == "traefik" and running and running["Mode"].keys() != spec["Mode"].keys():
+    image = os.environ.get(_IMAGE_VARIABLES[name]) or example.image
+    if name == "traefik":
+        running = _running(cluster, name)
+        _refuse_other_mode(running, spec)
+        image = _traefik_image(cluster, running)
+    deploy = Deploy(name, image, options, progress)
+    is_missing = image == example.image and nodes_without(cluster, example.image)
+    return [LoadImage(example, progress), deploy] if is_missing else [deploy]
+
+
+def _refuse_other_mode(running: Row | None, spec: Row) -> None:
+    if running and running["Mode"].keys() != spec["Mode"].keys():
         raise UsageError(
             "Traefik runs on one node with TRAEFIK_ACME_EMAIL and on all nodes without it, and a "
             "swarm cannot change that for a running service",
-            hint="set the variable as in the last deployment, or first run "
-            "`provision deploy rm traefik`, which keeps the certificates",
+            hint="first run `provision deploy rm traefik`, which keeps the certificates",
         )
-    for warning in describe_dropped_files(running, os.environ) if running else ():
-        progress("", warning)
-    image, spare = os.environ.get(_IMAGE_VARIABLES[name]), ""
-    if name == "traefik" and image in EARLIER_TRAEFIKS:
-        example = replace(example, image=image)
-        if len(nodes_without(cluster, image)) < len(cluster.endpoints):
-            progress("", _old_build_warning(image, "unset TRAEFIK_IMAGE to get a current one"))
-    elif name == "traefik" and not image:
-        if reason := _why_not_official(cluster, running):
-            version = TRAEFIK_WHEEL.partition("==")[2]
-            note = f"a third party's build of Traefik {version} replaces {OFFICIAL_TRAEFIK}"
-            progress("", Notice.note(f"{note}: {reason}"))
-            spare = _earlier_traefik(cluster, running)
-        else:
-            image = OFFICIAL_TRAEFIK
-    deploy = Deploy(name, image or example.image, options, progress, spare)
-    is_missing = deploy.image == example.image and nodes_without(cluster, example.image)
-    return [LoadImage(example, progress, spare), deploy] if is_missing else [deploy]
 
 
-def _earlier_traefik(cluster: Cluster, running: Row | None) -> str:
-    """Return the image with which an earlier release deployed without any download, or ""."""
-    image = written_name(running) if running else EARLIER_TRAEFIKS[0]
-    return image if image in EARLIER_TRAEFIKS and not nodes_without(cluster, image) else ""
+def _traefik_image(cluster: Cluster, running: Row | None) -> str:
+    """Return the image that the user has chosen, now or before, or else Traefik's own.
+
+    Raises:
+        UsageError: the nodes cannot get that one, or the chosen one is known to be unsafe.
+    """
+    chosen = os.environ.get("TRAEFIK_IMAGE")
+    if chosen in UNSAFE_TRAEFIKS:
+        raise UsageError(
+            f"{chosen} may be a Traefik with a known bypass of authentication",
+            hint=f"unset TRAEFIK_IMAGE, or set it to {BUILT_TRAEFIK}",
+        )
+    if chosen:
+        return chosen
+    kept = written_name(running) if running and chosen is None else ""
+    is_users_own = kept and repository(kept) not in ("traefik", repository(BUILT_TRAEFIK))
+    if is_users_own:
+        return kept
+    reason = _why_not_official(cluster, running)
+    if not reason:
+        return OFFICIAL_TRAEFIK
+    if kept == BUILT_TRAEFIK:
+        return kept
+    raise UsageError(
+        f"the nodes cannot get {OFFICIAL_TRAEFIK}: {reason}",
+        hint=f"send it with `provision image push {OFFICIAL_TRAEFIK}`, or set "
+        f"TRAEFIK_IMAGE={BUILT_TRAEFIK} to trust a third party's build from PyPI",
+    )
 
 
 def _why_not_official(cluster: Cluster, running: Row | None) -> str:
@@ -228,10 +214,20 @@ def _why_not_official(cluster: Cluster, running: Row | None) -> str:
         return next(filter(None, pool.map(reason, lacking)), "")
 
 
-def _service(cluster: Cluster, name: str) -> Row:
+def _running(cluster: Cluster, name: str) -> Row | None:
+    """Return the Spec of an example's service, with networks by name, or None."""
+    manager = manager_of(cluster)[1]
     with engine_errors():
-        services = SwarmReader(manager_of(cluster)[1]).services()
-    return next((service.row for service in services if service.name == f"{name}_{name}"), {})
+        services = SwarmReader(manager).services()
+        networks = {row["Id"]: row["Name"] for row in swarm_networks(manager)}
+    specs = [service.row["Spec"] for service in services if service.name == f"{name}_{name}"]
+    return with_names(specs[0], networks) if specs else None
+
+
+def environment_of(cluster: Cluster, name: str) -> dict[str, str]:
+    """Return the environment. Traefik's variables that it lacks have their running values."""
+    running = _running(cluster, name) if name == "traefik" else None
+    return {**(running_variables(running, os.environ) if running else {}), **os.environ}
 
 
 def nodes_running(cluster: Cluster, name: str) -> list[str]:
@@ -245,17 +241,23 @@ def nodes_running(cluster: Cluster, name: str) -> list[str]:
 
 
 def _stack(cluster: Cluster, name: str, image: str, *, check: bool) -> Stack:
-    values = variables(cluster, check=check) | {_IMAGE_VARIABLES[name]: image}
-    return project.read_stack(name, compose_files(EXAMPLES[name]), values)
+    environment = environment_of(cluster, name)
+    values = variables(cluster, environment, check=check) | {_IMAGE_VARIABLES[name]: image}
+    stack = project.read_stack(name, compose_files(EXAMPLES[name], environment), values)
+    if name == "traefik" and (running := _running(cluster, name)):
+        keep_running_files(stack, running, os.environ)
+    return stack
 
 
-def require(cluster: Cluster, example: Example) -> None:
+def require(
+    cluster: Cluster, example: Example, environment: Mapping[str, str] = os.environ
+) -> None:
     """Check the prerequisites of an example.
 
     Raises:
         UsageError: services are not registered in Consul.
     """
-    if not example.needs_catalog or os.environ.get("TRAEFIK_ROUTES"):
+    if not example.needs_catalog or environment.get("TRAEFIK_ROUTES"):
         return
     for host in cluster.nodes:
         variables = declared_variables(cluster, host.name)

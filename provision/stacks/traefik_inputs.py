@@ -1,20 +1,41 @@
-"""Check the user's files for the Traefik example. Traefik starts despite mistakes in them."""
+"""The inputs of the Traefik example: check the user's files, and keep those that already run.
+
+Traefik starts despite mistakes in its files. A variable that is not set keeps its running value,
+and an empty one returns to the default.
+"""
 
 from __future__ import annotations
 
+import os
 import ssl
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from provision.compose.stack import Stack
 from provision.errors import DataError
 from provision.located import parse_compose
-from provision.notices import Notice
-from provision.stacks.specs import Row
+from provision.stacks.specs import Row, container
 from provision.text_files import decode, read_bytes
 
 PATHS = ("TRAEFIK_CERTIFICATE", "TRAEFIK_KEY", "TRAEFIK_ROUTES", "TRAEFIK_ACME_CA")
-_TARGETS = {"/tls.yml": "TRAEFIK_CERTIFICATE", "/dynamic/routes.yml": "TRAEFIK_ROUTES"}
+_PAIR = PATHS[:2]
+# The variable that names each file, by the file's target in the container
+_FILES = {
+    "certificate": "TRAEFIK_CERTIFICATE",
+    "key": "TRAEFIK_KEY",
+    "/dynamic/routes.yml": "TRAEFIK_ROUTES",
+    "/acme-ca.pem": "TRAEFIK_ACME_CA",
+}
+_ACME = "TRAEFIK_CERTIFICATESRESOLVERS_ACME_ACME_"
+# The variable that gives each of the container's variables its value
+_SETTINGS = {
+    "TRAEFIK_ENTRYPOINTS_WEB_ADDRESS": "TRAEFIK_PORT",
+    f"{_ACME}EMAIL": "TRAEFIK_ACME_EMAIL",
+    f"{_ACME}CASERVER": "TRAEFIK_ACME_SERVER",
+    f"{_ACME}CERTIFICATESDURATION": "TRAEFIK_ACME_HOURS",
+}
+_KINDS = (("secrets", "Secret"), ("configs", "Config"))
 
 
 def check_files(environment: Mapping[str, str]) -> None:
@@ -29,7 +50,7 @@ def check_files(environment: Mapping[str, str]) -> None:
             ) from None
         if name == "TRAEFIK_ROUTES" and b"{{" not in content:  # Traefik renders Go templates.
             _check_routes(parse_compose(decode(content, path), path), path)
-    certificate, key = map(environment.get, PATHS[:2])
+    certificate, key = map(environment.get, _PAIR)
     if certificate and key:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.set_ciphers("ALL:@SECLEVEL=0")  # Judge the pair, and not its strength.
@@ -59,10 +80,44 @@ def _mapping(value: Any) -> Mapping[Any, Any]:
     return value if isinstance(value, Mapping) else {}
 
 
-def describe_dropped_files(running: Row, environment: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each file that the running service has, and would lose."""
-    for config in running["TaskTemplate"]["ContainerSpec"].get("Configs") or ():
-        target = config.get("File", {}).get("Name")
-        name = _TARGETS.get(target)
-        if name and not environment.get(name):
-            yield Notice.warning(f"{name} is no longer set, so Traefik stops using that file")
+def running_variables(running: Row, environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables of the running service. An empty file stands in for each kept one."""
+    values = dict.fromkeys(_kept_files(running, environment), os.devnull)
+    for entry in container(running).get("Env") or ():
+        name, _, value = entry.partition("=")
+        if name in _SETTINGS:
+            values[_SETTINGS[name]] = value.removeprefix(":")
+    networks = [row["Target"] for row in running["TaskTemplate"].get("Networks") or ()]
+    if networks and networks != ["host"]:
+        values["TRAEFIK_NETWORK"] = networks[0]
+    if environment.get("TRAEFIK_ACME_EMAIL") == "":  # The other variables would select ACME too.
+        return {name: value for name, value in values.items() if "_ACME_" not in name}
+    return values
+
+
+def keep_running_files(stack: Stack, running: Row, environment: Mapping[str, str]) -> None:
+    """Replace the stand-ins in a stack with the secrets and configs of the running service."""
+    kept = _kept_files(running, environment)
+    (spec,) = stack.services
+    for kind, title in _KINDS:
+        declared = stack.data()[kind]
+        for reference in container(spec).get(f"{title}s") or ():
+            name = kept.get(_FILES.get(reference["File"]["Name"], ""))
+            if name:
+                index = [entry["name"] for entry in declared].index(reference[f"{title}Name"])
+                declared[index] = {"name": name}
+                reference[f"{title}Name"] = name
+
+
+def _kept_files(running: Row, environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the running secret or config for each variable that is not set."""
+    given = set(environment)
+    if given.intersection(_PAIR):  # A certificate and its key change together.
+        given.update(_PAIR)
+    kept = {}
+    for _, title in _KINDS:
+        for reference in container(running).get(f"{title}s") or ():
+            variable = _FILES.get(reference.get("File", {}).get("Name"))
+            if variable and variable not in given:
+                kept[variable] = reference[f"{title}Name"]
+    return kept

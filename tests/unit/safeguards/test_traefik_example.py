@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from provision.stacks import example_images, examples
-from provision.stacks.example_images import OFFICIAL_TRAEFIK
+from provision.stacks.example_images import BUILT_TRAEFIK, OFFICIAL_TRAEFIK
+from provision.stacks.specs import container
 
 DEPLOY = "deploy example traefik"
 
@@ -21,7 +22,7 @@ def routes(lab, monkeypatch):
 
 
 def test_the_official_image_is_preferred_and_outlasts_its_registry(lab):
-    assert "build provision-traefik" in lab.run(f"{DEPLOY} --check")
+    lab.refuse(DEPLOY, f"TRAEFIK_IMAGE={BUILT_TRAEFIK} to trust a third party's build")
     lab.registry[OFFICIAL_TRAEFIK] = ["traefik"]
     assert "build" not in lab.run(DEPLOY)
     del lab.registry[OFFICIAL_TRAEFIK]
@@ -34,13 +35,16 @@ def test_nothing_is_built_for_an_image_of_the_user(lab, monkeypatch):
     monkeypatch.setenv("TRAEFIK_IMAGE", "proxy:1")
     assert "build" not in lab.run(DEPLOY)
     assert len(lab.running("traefik_traefik")) == len(lab.machines)
+    lab.push(OFFICIAL_TRAEFIK, "traefik")
+    monkeypatch.delenv("TRAEFIK_IMAGE")
+    assert "Updated" not in lab.run(DEPLOY)
 
 
 def test_the_last_lines_name_the_chosen_port(lab, monkeypatch):
     lab.push(OFFICIAL_TRAEFIK, "traefik")
     lab.swarm.add("networks", {"Name": "host"})
     monkeypatch.delenv("TRAEFIK_ROUTES")
-    monkeypatch.setattr(examples, "require", lambda cluster, example: None)
+    monkeypatch.setattr(examples, "require", lambda *_: None)
     monkeypatch.setenv("TRAEFIK_PORT", "8000")
     output = lab.run(DEPLOY)
     assert "Traefik on port 8000 of every node" in output
@@ -50,7 +54,8 @@ def test_the_last_lines_name_the_chosen_port(lab, monkeypatch):
 def test_the_fallback_is_refused_for_mixed_cpus(lab, monkeypatch):
     monkeypatch.setattr(example_images, "_cpus", lambda _: ["aarch64", "x86_64"])
     monkeypatch.setattr(example_images, "add_wheel", None)
-    lab.refuse(DEPLOY, "no other build for aarch64")
+    monkeypatch.setenv("TRAEFIK_IMAGE", BUILT_TRAEFIK)
+    lab.refuse(DEPLOY, "no build for aarch64")
     lab.refuse("deploy example web", "different CPUs")
 
 
@@ -60,6 +65,8 @@ def test_acme_has_one_replica_and_is_not_dropped_by_a_forgotten_variable(lab, mo
     assert "point your DNS records at lab-node-" in lab.run(DEPLOY)
     assert len(lab.running("traefik_traefik")) == 1
     monkeypatch.delenv("TRAEFIK_ACME_EMAIL")
+    assert "Updated" not in lab.run(DEPLOY)
+    monkeypatch.setenv("TRAEFIK_ACME_EMAIL", "")
     lab.refuse(DEPLOY, "deploy rm traefik")
 
 
@@ -77,7 +84,7 @@ def test_routes_with_mistakes_are_refused(lab):
         lab.run(DEPLOY)
 
 
-def test_a_wrong_key_is_refused_and_a_forgotten_certificate_is_named(lab, monkeypatch):
+def test_a_wrong_key_is_refused_and_forgotten_files_are_kept(lab, monkeypatch):
     lab.push(OFFICIAL_TRAEFIK, "traefik")
     for name in "ab":
         command = f"openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout {name}.key"
@@ -88,5 +95,21 @@ def test_a_wrong_key_is_refused_and_a_forgotten_certificate_is_named(lab, monkey
         lab.refuse(DEPLOY, "b.key is not the key", 4)
         patch.setenv("TRAEFIK_KEY", "a.key")
         lab.run(DEPLOY)
-        assert "no longer set" not in lab.run(DEPLOY)
-    assert "TRAEFIK_CERTIFICATE is no longer set" in lab.run(f"{DEPLOY} --check")
+    for name in ("TRAEFIK_ROUTES", "TRAEFIK_NETWORK"):
+        monkeypatch.delenv(name)
+    output = lab.run(DEPLOY)
+    assert "Updated" not in output and "HTTPS on port 443" in output
+
+    def files():
+        spec = container(lab.swarm.find("services", "traefik_traefik")["Spec"])
+        return spec.get("Secrets"), {row["File"]["Name"]: row for row in spec["Configs"]}
+
+    secrets, configs = files()
+    Path("routes.yml").write_text("tcp: {}")
+    monkeypatch.setenv("TRAEFIK_ROUTES", "routes.yml")
+    lab.run(DEPLOY)
+    assert files()[0] == secrets
+    assert files()[1]["/dynamic/routes.yml"] != configs["/dynamic/routes.yml"]
+    monkeypatch.setenv("TRAEFIK_CERTIFICATE", "")
+    lab.run(DEPLOY)
+    assert not files()[0]

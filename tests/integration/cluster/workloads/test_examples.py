@@ -9,6 +9,7 @@ import base64
 
 import pytest
 
+from provision.stacks.example_images import BUILT_TRAEFIK
 from tests.contract.cluster_outputs import OF_WEB_EXAMPLE, printed
 from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine
@@ -35,6 +36,7 @@ def test_the_web_example_requires_its_password(lab: CommandLine) -> None:
 def test_no_request_through_traefik_fails_during_an_update(
     lab: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setenv("TRAEFIK_IMAGE", BUILT_TRAEFIK)  # The nodes may reach no registry.
     lab.run("deploy", "example", "traefik", timeout=900)
     node_addresses = addresses(lab)
 
