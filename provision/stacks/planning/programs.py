@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from provision.access import homes
 from provision.agent.cluster.sources import innermost
 from provision.agent.cluster.survey.stored import ANONYMOUS
+from provision.errors import UsageError
 from provision.notices import Notice
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import AskOpenFiles, AskProgram, Container, Image, Program
@@ -20,6 +21,8 @@ from provision.terminal import clean
 
 RENEW = "provision.renew"
 """The label that lists the targets at which each image gets a new volume."""
+_NONE = "none"
+"""Its value, or a part of it, if the other volumes stay with the programs in them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,16 +40,26 @@ class KeptVolume:
 
 def renewed_targets(spec: Row) -> list[str]:
     """Return the targets in a service's label ``RENEW``."""
-    targets = [target.strip() for target in homes.setting(spec, RENEW).split(",")]
-    return [posixpath.normpath(target) for target in targets if target]
+    return [posixpath.normpath(target) for target in _listed(spec) if target != _NONE]
+
+
+def _listed(spec: Row) -> list[str]:
+    words = [word.strip() for word in homes.setting(spec, RENEW).split(",")]
+    return [word for word in words if word]
 
 
 def needs_new_volume(
     plan: StackPlan, spec: Row, old: Row | None, volume: KeptVolume, image: Image
 ) -> bool:
-    """Return whether a service's image gets its own volume. Warn if it may find an old program."""
+    """Return whether a service's image gets its own volume.
+
+    Raises:
+        UsageError: it would find the earlier image's program beside files that may be data.
+    """
     if volume.target in renewed_targets(spec):
         return True
+    if _NONE in _listed(spec):
+        return False
     snapshot = plan.snapshot
     tasks = snapshot.containers_of(old["Name"]) if old else []
     if old and not _has_other_image(plan, spec, old, image):
@@ -65,8 +78,15 @@ def needs_new_volume(
     if program and not program.later_file and volume.is_implied:
         _name_generated_files(plan, spec, volume, program)
         return True
+    # A rollback returns to a release's volumes, and reads no file that could choose.
+    if program and plan.can_roll_back:
+        raise _old_program_error(spec, volume, program)
     if program or volume.is_implied:
-        plan.warn(_old_program_warning(spec, volume, program))
+        plan.warn(
+            f"service {spec['Name']} keeps {volume.target} in volume {volume.name}, so a program "
+            "that an earlier image has copied there is not updated; if these files are no data, "
+            f"add the label {_label_with(spec, volume.target)}"
+        )
     return False
 
 
@@ -112,16 +132,15 @@ def _name_generated_files(plan: StackPlan, spec: Row, volume: KeptVolume, progra
     )
 
 
-def _old_program_warning(spec: Row, volume: KeptVolume, program: Program | None) -> str:
-    text = f"service {spec['Name']} keeps {volume.target} in volume {volume.name}"
-    label = f"add the label `{RENEW}: {', '.join([*renewed_targets(spec), volume.target])}`"
-    if program is None or not program.later_file:
-        return (
-            f"{text}, so a program that an earlier image has copied there is not updated; if "
-            f"these files are no data, {label}"
-        )
-    return (
-        f"{text}, because it has written files such as {clean(program.later_file)} there, so the "
-        f"earlier image's program is not updated unless it updates itself; to start without these "
-        f"files, {label}"
+def _old_program_error(spec: Row, volume: KeptVolume, program: Program) -> UsageError:
+    beside = f", beside files such as {clean(program.later_file)}" if program.later_file else ""
+    return UsageError(
+        f"service {spec['Name']} would keep running the earlier image's program, which is in "
+        f"volume {volume.name} at {volume.target}{beside}",
+        hint=f"add the label {_label_with(spec, volume.target)} to start with a new volume, or "
+        f"{_label_with(spec, _NONE)} if the program updates itself",
     )
+
+
+def _label_with(spec: Row, word: str) -> str:
+    return f"`{RENEW}: {', '.join([*_listed(spec), word])}`"

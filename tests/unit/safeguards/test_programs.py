@@ -6,7 +6,9 @@ import pytest
 
 BLOG = {"volumes": ["uploads:/html/uploads"], "environment": {"CLOSES_FILES": "yes"}}
 RENEW = {"deploy": {"labels": {"provision.renew": "/html"}}}
+KEEP = {"labels": {"provision.renew": "none"}}
 STALE = "is not updated"
+REFUSAL = "would keep running the earlier image's program"
 
 
 def blog(version, **settings):
@@ -64,11 +66,12 @@ def test_a_volume_that_has_no_name_yet_does_not_pass_its_program_on(
 
 
 @pytest.mark.parametrize("name", ["program", "unknown"])
-def test_other_files_stay_with_a_warning_whose_label_renews_the_volume(site, name):
+def test_other_files_stay_until_the_label_renews_the_volume(site, name):
     program(site, name)
     (plugin := html(site) / "plugin").touch()
-    output = site.deploy(web=blog("two"))
-    assert STALE in output
+    is_recognized = name == "program"
+    output = site.run(site.compose(web=blog("two")), 2 if is_recognized else 0)
+    assert (REFUSAL if is_recognized else STALE) in output
     assert "add the label `provision.renew: /html`" in output
     assert (html(site) / "plugin").exists()
     assert "stays behind" in site.deploy(web=blog("two", **RENEW))
@@ -89,11 +92,13 @@ def test_a_stack_that_was_removed_is_warned_of_its_earlier_program(site):
     assert STALE in site.deploy(web=blog("two"))
 
 
-def test_a_volume_that_the_file_asks_for_is_only_warned_of(site):
+def test_a_program_in_a_volume_that_the_file_asks_for_stays_only_on_request(site):
     site.deploy(web=blog("one", volumes=["/html"]))
     program(site)
-    assert STALE in site.deploy(web=blog("two", volumes=["/html"]))
+    site.refuse(site.compose(web=blog("two", volumes=["/html"])), "`provision.renew: none` if")
+    assert "warning" not in site.deploy(web=blog("two", volumes=["/html"], **KEEP))
     assert program(site) == "one"
+    site.run("deploy rollback shop")
 
 
 def test_a_database_keeps_its_volume_without_a_warning(site):
