@@ -13,13 +13,16 @@ from provision.agent.docker.networks import is_removed
 from provision.agent.docker.registries import accepted_login_header
 from provision.agent.docker.service import with_digest
 from provision.agent.docker.service_state import assess, is_job
+from provision.agent.docker.stack_homes import keep_homes, uses_data
 from provision.agent.docker.stack_parts import Parts, remove, remove_when_free, stack_objects
 from provision.agent.docker.stack_specs import (
     IMAGE_LABEL,
     Changes,
     differences,
+    forbids_privileges,
     keep_earlier_sources,
     mode_conflict,
+    privileges_conflict,
     spec_for_update,
 )
 from provision.agent.docker.swarm import require_manager, update_object
@@ -101,10 +104,20 @@ class StackChange:
         if existing and mode_conflict(current, spec):
             raise ModuleFailed(mode_conflict(current, spec))
         spec = copy.deepcopy(spec)
+        self._require_privileges(spec)
+        if uses_data(spec):
+            keep_homes(current, spec, [] if existing else self._engine.get("/nodes"))
         for warning in keep_earlier_sources(current, spec):
             self._hints.append(f"service {name} {warning}")
             self._task.emit(f"warning: service {name} {warning}\n")
         return spec
+
+    def _require_privileges(self, spec: Mapping[str, Any]) -> None:
+        """Raise ModuleFailed if a node would drop a service's no-new-privileges."""
+        if forbids_privileges(spec):
+            reason = privileges_conflict(spec["Name"], self._engine.get("/nodes"))
+            if reason:
+                raise ModuleFailed(f"{reason}; remove it from security_opt, or upgrade Docker")
 
     def _deploy_service(self, requested: Dict[str, Any], existing: Any) -> None:
         name = requested["Name"]

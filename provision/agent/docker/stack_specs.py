@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import json
 import re
-from typing import Any, Dict, List, Mapping, Tuple
+from typing import Any, Dict, List, Mapping, Sequence, Tuple
 
 from provision.agent.docker.service_fields import without_digest
 
@@ -49,6 +49,7 @@ _ORDERED_LISTS = (
 _NAMED_VALUES = ("Labels", "TaskTemplate.ContainerSpec.Labels", "TaskTemplate.LogDriver.Options")
 """Mappings in which an empty value differs from a missing one."""
 _MODE_DEFAULTS = {"Replicated": {"Replicas": 1}, "Global": {}}
+_FIRST_DOCKER_WITH_PRIVILEGES = 25
 Changes = Dict[str, Tuple[Any, Any]]
 
 
@@ -109,6 +110,26 @@ def mode_conflict(current: Mapping[str, Any], requested: Mapping[str, Any]) -> s
         f"{', '.join(requested['Mode'])}, because a swarm does not allow that; restore "
         "deploy.mode, give the service another name, or remove the service first"
     )
+
+
+def forbids_privileges(spec: Mapping[str, Any]) -> bool:
+    privileges = spec["TaskTemplate"]["ContainerSpec"].get("Privileges") or {}
+    return bool(privileges.get("NoNewPrivileges"))
+
+
+def privileges_conflict(service: str, nodes: Sequence[Mapping[str, Any]]) -> str:
+    """Return why a swarm would drop a service's no-new-privileges without a word, or ""."""
+    for node in nodes:
+        description = node.get("Description") or {}
+        version = (description.get("Engine") or {}).get("EngineVersion", "")
+        major = re.match(r"\d+", version)
+        if major and int(major.group()) < _FIRST_DOCKER_WITH_PRIVILEGES:
+            return (
+                f"service {service} could gain privileges despite no-new-privileges, because "
+                f"{description.get('Hostname')} has Docker {version}, and a swarm enforces that "
+                f"from Docker {_FIRST_DOCKER_WITH_PRIVILEGES} on"
+            )
+    return ""
 
 
 def references(spec: Mapping[str, Any], kind: str) -> List[str]:
