@@ -2,7 +2,8 @@
 
 ``document`` reads and merges the files, ``service`` and ``container`` translate them into what the
 Engine's API expects, and ``stack`` puts the result together. Before a deployment, ``conflicts`` and
-``swarm_rules`` find what a swarm would refuse. Nothing here talks to an Engine.
+``swarm_rules`` find what a swarm would refuse, and ``review`` what would do harm. Nothing here
+talks to an Engine.
 
 Source: https://docs.docker.com/reference/compose-file/ and
 https://docs.docker.com/engine/swarm/stack-deploy/

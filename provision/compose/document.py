@@ -11,9 +11,10 @@ from typing import Any
 
 from provision.compose.confidential import Confidential, GuardedLocation
 from provision.compose.dotenv import parse_dotenv
-from provision.compose.interpolation import Variables
-from provision.compose.long_form import IDENTITY_KEY, ORIGINS, LongForm
+from provision.compose.interpolation import IncompleteText, Variables
+from provision.compose.long_form import IDENTITY_KEY, ORIGINS, LongForm, incomplete_variable
 from provision.compose.mistakes import Mistakes
+from provision.compose.objections import IncompleteSetting, Objection, add_objection
 from provision.compose.reading import Reading
 from provision.compose.section import Section
 from provision.compose.sources import Source, places_of
@@ -39,14 +40,14 @@ class Document:
         warnings: messages about unset variables and ignored keys.
         at: the last file.
         confidential: the values and files that others must not see.
-        adopts_reading: a file asks for today's reading for running services too.
+        chosen_reading: what a file asks for running services: 1 (earlier) or 2 (today's).
     """
 
     parts: Mapping[str, Section]
     warnings: list[str]
     at: Location | None = None
     confidential: Confidential = field(default_factory=Confidential, repr=False, compare=False)
-    adopts_reading: bool = False
+    chosen_reading: str | None = None
 
 
 def read_document(
@@ -78,7 +79,7 @@ def read_document(
         reader.long_form().finish(name, service, GuardedLocation(at, confidential))
     parts = {part: Section(merged[part], part, GuardedLocation(at, confidential)) for part in PARTS}
     warnings = [confidential.hide(warning, parts=True) for warning in reader.warnings]
-    return Document(parts, warnings, at if sources else None, confidential, reader.adopts_reading)
+    return Document(parts, warnings, at if sources else None, confidential, reader.chosen_reading)
 
 
 @dataclass
@@ -91,7 +92,7 @@ class _Reader:
     warnings: list[str]
     confidential: Confidential
     reading: Reading
-    adopts_reading: bool = False
+    chosen_reading: str | None = None
     env_reading: str | None = None
     chain: tuple[str, ...] = ()
 
@@ -130,14 +131,17 @@ class _Reader:
             for text in _settings(data, "secrets", "content")
         ):
             self.confidential.files.add(source.name)
-        data = Variables(
+        variables = Variables(
             self.variables,
             self.warnings,
             self.mistakes,
             self.confidential,
             is_quotable=is_quotable,
             keeps_dollars=self.reading is not Reading.STACK,
-        ).fill(data, start)
+        )
+        data = variables.fill(data, start)
+        for text in variables.incomplete:
+            _object_to_gap(data, text)
         # This includes the files that a profile, a later file or a mistake keeps from being read.
         for entry in (
             *_settings(data, "secrets", "file"),
@@ -154,7 +158,7 @@ class _Reader:
                 _check_version(file)
             own = file.section("x-provision")
             self.env_reading = own.choice("env_file", ("compose", "literal")) or self.env_reading
-            self.adopts_reading |= bool(own.choice("compose", ("2",)))
+            self.chosen_reading = own.choice("compose", ("1", "2")) or self.chosen_reading
         return file, replaced
 
     def long_form(self) -> LongForm:
@@ -218,6 +222,26 @@ class _Reader:
         if name in self.chain:
             raise DataError(f"{name} refers to itself", at=at, hint="remove this reference")
         return replace(self, chain=(*self.chain, name))
+
+
+def _object_to_gap(data: Any, text: IncompleteText) -> None:
+    """Record an unset variable in the service, secret or config whose text lacks its value."""
+    objection: Objection
+    match text.keys:
+        case ("services", name, "environment", variable):
+            objection = incomplete_variable(variable, text.text, text.gap, text.at)
+        case ("services", name, "environment"):
+            variable, _, value = text.text.partition("=")
+            objection = incomplete_variable(variable, value, text.gap, text.at)
+        case ("services", name, key, *_) | (("secrets" | "configs") as key, name, "content"):
+            message = f"{'.'.join(text.keys)} would be incomplete, because {text.gap.cause}"
+            error = DataError(message, at=text.at, hint=text.gap.hint)
+            objection = IncompleteSetting(error, key, text.text, text.gap.is_secret)
+        case _:
+            return
+    entries = Section(data[text.keys[0]], text.keys[0], text.at)
+    if isinstance(entries.raw(name), dict):
+        add_objection(entries.raw(name), objection)
 
 
 def _beside(source: Source, path: str, at: Location) -> Source:

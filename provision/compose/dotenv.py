@@ -9,7 +9,8 @@ import re
 from collections import ChainMap
 from collections.abc import Mapping
 
-from provision.compose.interpolation import Variables
+from provision.compose.interpolation import Gap, Incomplete, Variables
+from provision.compose.objections import is_secret_name
 from provision.errors import DataError, Location
 
 _BLANK_LINES = re.compile(r"(?:\s+|#[^\n]*)*")
@@ -90,13 +91,19 @@ def _expand(
     name: str, value: str, known: Mapping[str, str], at: Location, warnings: list[str]
 ) -> str:
     subject = f"the value of {name} in line {at.line} of {at.file}"
-    problems: list[str] = []
+    variables = Variables(known, [])
     try:
-        expanded = Variables(known, problems).text(_LITERAL_DOLLAR.sub("$$", value), at)
+        expanded = variables.text(_LITERAL_DOLLAR.sub("$$", value), at)
     except DataError:
         raise DataError(
             f"{subject} contains an invalid or unset ${{VARIABLE}}", hint=_QUOTE_HINT
         ) from None
-    if any("has no value" in problem for problem in problems):
-        warnings.append(f"{subject} refers to an unset variable; {_QUOTE_HINT}")
-    return expanded
+    if not variables.gaps:
+        return expanded
+    # The name of the unset variable may be a part of a password, so no message has it.
+    cause = f"{subject} refers to an unset variable"
+    warnings.append(f"{cause}; {_QUOTE_HINT}")
+    is_secret = is_secret_name(name) or any(gap.is_secret for gap in variables.gaps)
+    incomplete = Incomplete(expanded)
+    incomplete.gap = Gap(cause, f"set that variable, or {_QUOTE_HINT}", is_secret)
+    return incomplete

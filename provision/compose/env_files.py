@@ -1,14 +1,14 @@
 """Read a service's ``env_file``, which `docker stack` and `docker compose` read differently.
 
-The reading of `docker stack` is the default, because a database may already have a password that
-includes its quotes. Only the assignments that it refuses are read as by `docker compose`, so a new
-line never changes the meaning of the others.
+A database may already have a password that includes its quotes, so a value with two readings is
+refused until the Compose file chooses one, unless it already runs. The assignments that `docker
+stack` refuses are read as by `docker compose`, so a new line never changes the meaning of others.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from provision.compose.confidential import GuardedLocation
@@ -19,12 +19,16 @@ from provision.compose.dotenv import (
     line_hint,
     parse_dotenv,
 )
+from provision.compose.objections import Ambiguous, Objection
 from provision.compose.reading import Reading
 from provision.compose.section import Section
 from provision.compose.sources import Source, places_of, read_file
 from provision.errors import DataError, Location
 
-_SETTING = "`x-provision: {env_file: compose}`"
+_CHOICE = (
+    "add `x-provision: {env_file: compose}` at the top level of the Compose file, or `literal` to "
+    "keep them as a part of the values"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +36,7 @@ class EnvFile:
     """An entry of ``env_file``, with the surroundings of the Compose file that names it.
 
     Parameters:
-        mode: ``compose``, ``literal`` or ``raw``. None is ``literal``, with warnings.
+        mode: ``compose``, ``literal`` or ``raw``. None is ``literal``, with objections.
     """
 
     path: str
@@ -64,10 +68,20 @@ def env_files_of(
 
 
 def read_env_files(
-    files: Iterable[EnvFile], environment: Mapping[str, str], reading: Reading, warnings: list[str]
-) -> dict[str, str]:
-    """Return the variables in files, which may refer to ``environment``. Raises DataError."""
+    files: Iterable[EnvFile],
+    environment: Mapping[str, str],
+    overridden: Collection[str],
+    reading: Reading,
+    warnings: list[str],
+) -> tuple[dict[str, str], list[Objection]]:
+    """Return the variables in files, and the objections to them. Raises DataError.
+
+    Parameters:
+        environment: the variables to which the files may refer.
+        overridden: the variables whose values in the files do not reach the container.
+    """
     values: dict[str, str] = {}
+    ambiguous: list[tuple[EnvFile, dict[str, str]]] = []
     for file in files:
         path, mode, at, variables = file.path, file.mode, file.at, file.variables
         try:
@@ -88,16 +102,33 @@ def read_env_files(
             values |= parse_dotenv(content, path, {**values, **environment, **variables}, warnings)
             continue
         values |= (literal := _literally(content, path, variables, warnings, is_raw=mode == "raw"))
-        for text in () if mode else _other_readings(content, literal, variables):
-            warning = f"env_file {path} {text}"
-            warnings += [] if warning in warnings else [warning]
-    return values
+        if not mode:
+            names = _with_other_reading(content, literal, variables)
+            ambiguous.append((file, {name: literal[name] for name in names}))
+
+    objections: list[Objection] = []
+    for file, literal in ambiguous:
+        names = [n for n in literal if n not in overridden and values[n] == literal[n]]
+        if not names:
+            continue
+        error = DataError(
+            f"env_file {file.path} has quotes, comments or dollar signs in {', '.join(names)}, "
+            "which `docker compose` interprets and `docker stack deploy` keeps",
+            at=file.at,
+            hint=_CHOICE,
+        )
+        objection = Ambiguous(error, names)
+        if reading is not Reading.STACK:
+            objections.append(objection)
+        elif objection.warning not in warnings:  # docker_stack reads as `docker stack deploy`.
+            warnings.append(objection.warning)
+    return values, objections
 
 
-def _other_readings(
+def _with_other_reading(
     content: str, literal: Mapping[str, str], variables: Mapping[str, str]
-) -> Iterator[str]:
-    """Yield warnings about the values that `docker compose` would read differently, or refuse."""
+) -> list[str]:
+    """Return the variables that `docker compose` would read differently, or refuse."""
     parsed: dict[str, str | None] = {}
     content, end = content.lstrip("\ufeff").replace("\r\n", "\n"), 0
     for start in (line.end() for line in re.finditer(r"(?m)^[^\S\n]*", content)):
@@ -111,16 +142,8 @@ def _other_readings(
             except DataError:
                 parsed[name] = None
         elif opening := OPENING_QUOTE.match(content, start):
-            yield (
-                f"keeps the quote that starts the value of {opening[1]} and does not end it; close "
-                "it, or add `x-provision: {env_file: literal}` if it belongs to the value"
-            )
-    if names := [name for name, value in literal.items() if parsed.get(name, value) != value]:
-        yield (
-            f"keeps the quotes, comments and dollar signs in {', '.join(names)}, which "
-            f"`docker compose` would interpret; add {_SETTING} to read it that way, or `literal` "
-            "to keep a password in use"
-        )
+            parsed[opening[1]] = None
+    return [name for name, value in literal.items() if parsed.get(name, value) != value]
 
 
 def _literally(

@@ -16,6 +16,7 @@ from provision.compose.build import build_secrets
 from provision.compose.document import Document, merge
 from provision.compose.long_form import is_loopback
 from provision.compose.mistakes import Mistakes
+from provision.compose.objections import Unfollowed, add_objection
 from provision.compose.section import Section
 from provision.errors import DataError, did_you_mean
 
@@ -98,8 +99,8 @@ def translate(stack: str, document: Document, mistakes: Mistakes) -> dict[str, d
     services, networks = document.parts["services"], document.parts["networks"]
     needs: dict[str, dict[str, str]] = {name: {} for name in services.names()}
     for name, service in services.sections():
-        with _ignoring_mistakes(document.warnings):
-            needs[name] = _dependencies(service, services.names(), document.warnings)
+        with _objecting(services.raw(name)):
+            needs[name] = _dependencies(service, services, name, document.warnings)
     _break_cycles(needs, services, document.warnings)
     awaited = {name for own in needs.values() for name in own if own[name] == "completed"}
     for name, service in services.sections():
@@ -109,7 +110,7 @@ def translate(stack: str, document: Document, mistakes: Mistakes) -> dict[str, d
             with mistakes.collect():
                 rewrite(service, settings)
         for imply in (_shared_memory, _alias):
-            with _ignoring_mistakes(document.warnings):
+            with _objecting(settings):
                 imply(service, settings, implied)
         _restart(settings, implied)
         with mistakes.collect():
@@ -137,31 +138,41 @@ def translate(stack: str, document: Document, mistakes: Mistakes) -> dict[str, d
 
 
 @contextmanager
-def _ignoring_mistakes(warnings: list[str]) -> Iterator[None]:
-    """Turn an error into a warning, for settings in which earlier releases accepted anything."""
+def _objecting(settings: dict[str, Any]) -> Iterator[None]:
+    """Turn an error into an objection, for settings that a running service may have ignored."""
     try:
         yield
     except DataError as error:
-        hint = f"; {error.hint}" if error.hint else ""
-        warnings.append(f"{error.at}: {error.message}, so that is ignored{hint}")
+        add_objection(settings, Unfollowed(error))
 
 
-def _dependencies(service: Section, names: Collection[str], warnings: list[str]) -> dict[str, str]:
+def _dependencies(
+    service: Section, services: Section, own_name: str, warnings: list[str]
+) -> dict[str, str]:
+    """Return the services that one waits for, and object to the waits that cannot happen."""
+    settings, names = services.raw(own_name), services.names()
+    if isinstance(service.raw("depends_on"), str):
+        declared = service.only(depends_on={service.raw("depends_on"): None})
+    else:
+        declared = service
     conditions = {}
-    for name, entry in service.section("depends_on").sections():
-        with _ignoring_mistakes(warnings):
+    for name, entry in declared.section("depends_on").sections():
+        with _objecting(settings):
             entry.allow_only(("condition", "required", "restart"))
-        with _ignoring_mistakes(warnings):
+        with _objecting(settings):
             condition = _CONDITIONS[entry.choice("condition", _CONDITIONS) or "service_started"]
             if name in names:
                 conditions[name] = condition
             elif entry.flag("required") is not False:
-                raise DataError(
+                error = DataError(
                     f"{service.name} depends on '{name}', which is not in this deployment",
                     at=entry.at,
                     hint=did_you_mean(name, names)
                     or "select its --profile, or add `required: false` if another stack has it",
                 )
+                if condition != "started":
+                    raise error
+                warnings.append(Unfollowed(error).warning)  # Nothing would wait for it anyway.
     return conditions
 
 
@@ -174,10 +185,18 @@ def _break_cycles(needs: dict[str, dict[str, str]], services: Section, warnings:
         for name, other in dropped.items():
             del needs[name][other]
         effects = ", and ".join(f"{name} does not wait for {dropped[name]}" for name in dropped)
-        warnings.append(
-            f"{services.section(cycle[0]).location('depends_on')}: these services depend on each "
-            f"other: {' -> '.join(cycle)}, so {effects}; remove one of their entries in depends_on"
+        objection = Unfollowed(
+            DataError(
+                f"these services depend on each other: {' -> '.join(cycle)}, so {effects}",
+                at=services.section(cycle[0]).location("depends_on"),
+                hint="remove one of their entries in depends_on",
+            )
         )
+        if weakest == "started":  # No wait is lost.
+            warnings.append(objection.warning)
+            continue
+        for name in dropped:
+            add_objection(services.raw(name), objection)
 
 
 def _cycle(needs: Mapping[str, Collection[str]]) -> list[str]:

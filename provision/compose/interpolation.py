@@ -7,17 +7,49 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
 from provision.compose.confidential import Confidential, GuardedLocation
 from provision.compose.mistakes import Mistakes
+from provision.compose.objections import is_secret_name
 from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, LocatedStr, location_of
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _DOLLAR = re.compile(rf"\$(\$|\{{[A-Za-z_]|{_NAME.pattern})?")
 _OPERATORS = (":-", ":?", ":+", "-", "?", "+")
+
+
+@dataclass(frozen=True, slots=True)
+class Gap:
+    """An unset variable that was replaced with an empty string.
+
+    Parameters:
+        cause, hint: the parts of a refusal that name it.
+    """
+
+    cause: str
+    hint: str
+    is_secret: bool
+
+
+class Incomplete(str):
+    """The value of a variable in a file, with the gap that it has."""
+
+    __slots__ = ("gap",)
+    gap: Gap
+
+
+@dataclass(frozen=True, slots=True)
+class IncompleteText:
+    """A text of a document with a gap. ``keys`` are those of the mappings around it."""
+
+    keys: tuple[str, ...]
+    text: str = field(repr=False)
+    at: Location
+    gap: Gap
 
 
 class Variables:
@@ -29,6 +61,10 @@ class Variables:
         confidential: receives the values that ``fill`` inserts.
         is_quotable: errors may show lines of the file.
         keeps_dollars: a ``$`` without a name or a brace after it is text, and not a mistake.
+
+    Attributes:
+        gaps: those of all results of ``text``.
+        incomplete: the texts that ``fill`` has left with a gap.
     """
 
     def __init__(
@@ -50,8 +86,10 @@ class Variables:
         self._mistakes = mistakes or Mistakes(stops=True)
         self._values = values
         self._warnings = warnings
+        self.gaps: list[Gap] = []
+        self.incomplete: list[IncompleteText] = []
 
-    def fill(self, data: Any, at: Location) -> Any:
+    def fill(self, data: Any, at: Location, keys: tuple[str, ...] = ()) -> Any:
         """Return a document with its variables replaced. Keys stay as they are.
 
         Raises:
@@ -64,17 +102,20 @@ class Variables:
             filled.key_at = {k: self._guard(v) for k, v in getattr(data, "key_at", {}).items()}
             for key, value in data.items():
                 self._confidential.add_public(str(key))
-                filled[key] = self.fill(value, filled.key_at.get(key, at))
+                filled[key] = self.fill(value, filled.key_at.get(key, at), (*keys, str(key)))
             return filled
         if isinstance(data, list):
-            items = LocatedList(self.fill(value, at) for value in data)
+            items = LocatedList(self.fill(value, at, keys) for value in data)
             items.at = self._guard(location)
             return items
         if not isinstance(data, str):
             return data
         text, self._inserted = "1", {}  # It fits most settings, so a mistake causes no others.
+        earlier_gaps = len(self.gaps)
         with self._mistakes.collect():
             text = self.text(data, self._guard(location))
+        for gap in self.gaps[earlier_gaps:]:
+            self.incomplete.append(IncompleteText(keys, text, self._guard(location), gap))
         self._confidential.add_public(data)
         if not self._inserted:
             return LocatedStr(text, self._guard(location), unsafe=True)
@@ -152,11 +193,15 @@ class Variables:
 
     def _value(self, name: str) -> str:
         if name in self._values:
+            if isinstance(given := self._values[name], Incomplete):
+                self.gaps.append(given.gap)
             if value := str(self._values[name]):
                 self._inserted[name] = value
                 self._confidential.add_value(value, name)
             return value
         self._warn(f"the variable {name} has no value and is replaced with an empty string")
+        hint = f"set {name}, or write ${{{name}:-}} if it may be empty"
+        self.gaps.append(Gap(f"the variable {name} is not set", hint, is_secret_name(name)))
         return ""
 
     def _warn(self, warning: str) -> None:

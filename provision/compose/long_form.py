@@ -10,14 +10,22 @@ from __future__ import annotations
 import ipaddress
 import posixpath
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from provision.compose.confidential import Confidential
 from provision.compose.env_files import EnvFile, env_files_of, read_env_files
+from provision.compose.interpolation import Gap, Incomplete
 from provision.compose.mistakes import Mistakes
+from provision.compose.objections import (
+    OBJECTIONS_KEY,
+    IncompleteVariable,
+    Objection,
+    add_objection,
+    is_secret_name,
+)
 from provision.compose.reading import Reading
 from provision.compose.section import Section, text_of, without_none
 from provision.compose.sources import Source, bind_source, earlier_bind_source, read_file
@@ -106,7 +114,9 @@ class LongForm:
         section = Section(service, f"services.{name}", at)
         written, service["environment"] = section.pairs("environment"), None
         with self._mistakes.collect(name):
-            service["environment"] = self._over_files(written, files.values(), section)
+            service["environment"], objections = self._over_files(written, files.values(), section)
+            for objection in objections:
+                add_objection(service, objection)
         with self._mistakes.collect(name):
             if section.words("entrypoint") == []:
                 # A swarm drops an empty list. With this one, the Engine clears the image's.
@@ -123,6 +133,8 @@ class LongForm:
                 settings = self._service(section.only(*keys), settings, source)
                 if self._reading is Reading.COMPOSE:
                     _prepare_merge(section.only(*keys), settings)
+                for objection in settings.pop(OBJECTIONS_KEY, ()):
+                    add_objection(service, objection)
                 service.update(settings)
         return service
 
@@ -174,23 +186,30 @@ class LongForm:
         for name in (name for name in written if written[name] is None and name in self._variables):
             written[name] = self._variables[name]
             self._confidential.add_value(str(written[name]), name)
+        objections = list(_unpassed_secrets(written, section.location("environment")))
         if self._reading is not Reading.COMPOSE:
-            return {"environment": self._over_files(written, files, section)}
+            environment, more = self._over_files(written, files, section)
+            return {"environment": environment, OBJECTIONS_KEY: objections + more}
         # They are merged apart, because environment beats the env_file of a later file too.
         return {
             "environment": _located(written, section.location("environment")),
             "env_file": {file.place: file for file in files},
+            OBJECTIONS_KEY: objections,
         }
 
     def _over_files(
         self, written: Mapping[str, str | None], files: Iterable[EnvFile], service: Section
-    ) -> LocatedDict:
-        """Return the variables of a container. A name without a value stays unset."""
+    ) -> tuple[LocatedDict, list[Objection]]:
+        """Return a container's variables and the objections to them. A plain name stays unset."""
         known = without_none(**written) if self._reading is Reading.COMPOSE else {}
-        values = read_env_files(files, known, self._reading, self._warnings)
+        values, objections = read_env_files(files, known, written, self._reading, self._warnings)
         for name, value in values.items():
             self._confidential.add_value(value, name)
-        return _located(without_none(**{**values, **written}), service.location("environment"))
+        merged, at = without_none(**{**values, **written}), service.location("environment")
+        for name, value in merged.items():
+            if isinstance(value, Incomplete):
+                objections.append(incomplete_variable(name, value, value.gap, at))
+        return _located(merged, at), objections
 
     def _with_content(self, section: Section, entry: LocatedDict, source: Source) -> LocatedDict:
         """Add the content of a secret or config to its entry."""
@@ -214,6 +233,25 @@ class LongForm:
         elif "content" in section:
             entry[CONTENT_KEY] = (section.text("content") or "").encode()
         return entry
+
+
+def incomplete_variable(name: str, value: str, gap: Gap, at: Location) -> IncompleteVariable:
+    """Return the objection to a variable of a container whose value has a gap."""
+    state = "incomplete" if value else "empty"
+    error = DataError(f"{name} would be {state}, because {gap.cause}", at=at, hint=gap.hint)
+    return IncompleteVariable(error, name, value, gap.is_secret or is_secret_name(name))
+
+
+def _unpassed_secrets(written: Mapping[str, str | None], at: Location) -> Iterator[Objection]:
+    """Object to the loss of a password that ``environment`` only names, and that is not set."""
+    for name, value in written.items():
+        if value is None and is_secret_name(name):
+            error = DataError(
+                f"the service would lose its {name}, because that variable is not set",
+                at=at,
+                hint=f"set {name}, or remove it from environment",
+            )
+            yield IncompleteVariable(error, name, None, is_secret=True)
 
 
 def _prepare_merge(section: Section, service: dict[str, Any]) -> None:

@@ -13,6 +13,7 @@ import re
 from typing import Any
 
 from provision.agent.docker.stack_specs import IMAGE_LABEL, STACK_LABEL
+from provision.compose import confinement
 from provision.compose.container import container_spec
 from provision.compose.long_form import LAST_PORT, refuse_address
 from provision.compose.names import PREDEFINED_NETWORKS, Names
@@ -22,7 +23,6 @@ from provision.errors import DataError
 # Keys that a swarm ignores, and what to use instead
 IGNORED_KEYS = {
     "build": "images are not built here; the image must exist",
-    "cgroup_parent": "a swarm has no such setting",
     "cgroupns_mode": "a swarm has no such setting",
     "container_name": "a swarm names its containers",
     "depends_on": "a swarm starts all services at once and restarts those that fail",
@@ -30,19 +30,14 @@ IGNORED_KEYS = {
     "domainname": "a swarm has no such setting; hostname may contain the domain",
     "expose": "containers on the same network can reach every port",
     "external_links": "use a network that both services are on",
-    "ipc": "a swarm has no such setting",
     "links": "services find each other by name",
     "mac_address": "a swarm has no such setting",
-    "network_mode": "use networks",
     "pid": "a swarm has no such setting",
     "platform": "use deploy.placement.constraints",
     "privileged": "use cap_add",
     "pull_policy": "nodes pull images that they do not have",
     "restart": "use deploy.restart_policy",
-    "runtime": "a swarm has no such setting",
-    "security_opt": "a swarm has no such setting",
     "shm_size": "mount a tmpfs at /dev/shm",
-    "userns_mode": "a swarm has no such setting",
 }
 # Refused keys and their hints. Ignoring these keys would change how the service behaves.
 REFUSED_KEYS = {
@@ -75,7 +70,7 @@ _MODES = ("replicated", "global", "replicated-job", "global-job")
 
 
 def service_spec(section: Section, name: str, names: Names, warnings: list[str]) -> dict[str, Any]:
-    """Return the Spec of one service.
+    """Return the Spec of one service, without what ``confinement`` adds.
 
     Parameters:
         names: the names of the stack's networks, volumes, secrets and configs in the swarm.
@@ -127,7 +122,7 @@ def _check_keys(section: Section, warnings: list[str]) -> None:
         is_used = key == "restart" and _on_failure(section)
         if key in IGNORED_KEYS and key in section and not is_used:
             warnings.append(f"{at}: {section.name}.{key} is ignored: {IGNORED_KEYS[key]}")
-    section.allow_only((*_SUPPORTED_KEYS, *IGNORED_KEYS))
+    section.allow_only((*_SUPPORTED_KEYS, *IGNORED_KEYS, *confinement.KEYS))
 
 
 def _ports(section: Section) -> list[dict[str, Any]]:

@@ -9,9 +9,11 @@ from typing import Any
 
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.confidential import Confidential
+from provision.compose.confinement import Confinement, read_confinement
 from provision.compose.document import Document, read_document
 from provision.compose.mistakes import Mistakes
 from provision.compose.names import PREDEFINED_NETWORKS, Names, external_name
+from provision.compose.objections import OBJECTIONS_KEY, Objection
 from provision.compose.section import Section, without_none
 from provision.compose.service import service_spec
 from provision.compose.sources import Source
@@ -36,6 +38,8 @@ class Stack:
         readings: both readings of the files, if earlier releases read them differently.
         inactive: the services that the files have only for other profiles.
         files: the names of its Compose files, which are the same in every checkout.
+        objections, confinements: by service. ``review`` decides about them.
+        unread_dotenv: the effect of a ``.env`` that is read although the files were named.
     """
 
     name: str
@@ -52,6 +56,11 @@ class Stack:
     readings: Readings | None = field(default=None, repr=False, compare=False)
     inactive: Sequence[str] = field(default=(), repr=False, compare=False)
     files: Sequence[str] = field(default=(), repr=False, compare=False)
+    objections: Mapping[str, Sequence[Objection]] = field(
+        default_factory=dict, repr=False, compare=False
+    )
+    confinements: Mapping[str, Confinement] = field(default_factory=dict, compare=False)
+    unread_dotenv: DotenvEffect | None = field(default=None, repr=False, compare=False)
 
     def data(self) -> dict[str, Any]:
         """Return the stack as JSON-compatible data."""
@@ -70,11 +79,22 @@ class Readings:
     Parameters:
         earlier: the stack, or the mistake that the project has in that reading.
         earlier_files: the files of that reading, if they are other ones.
+        is_earlier_chosen: the files ask that running services keep that reading.
     """
 
     current: Stack
     earlier: Stack | DataError
     earlier_files: Sequence[str] = ()
+    is_earlier_chosen: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class DotenvEffect:
+    """The Specs of a project by name, with and without its files of variables."""
+
+    files: Sequence[str]
+    with_file: Mapping[str, Mapping[str, Any]]
+    without_file: Mapping[str, Mapping[str, Any]]
 
 
 def load_stack(name: str, sources: Sequence[Source], variables: Mapping[str, str]) -> Stack:
@@ -111,10 +131,17 @@ def stack_of(name: str, document: Document, mistakes: Mistakes | None = None) ->
     names = Names(name, parts)
     mistakes, networks = mistakes or Mistakes(stops=True), []
     services: list[dict[str, Any]] = []
+    objections: dict[str, list[Objection]] = {}
+    confinements = {}
     for key, section in parts["services"].sections():
         count = len(services)
         with mistakes.collect():
             services.append(service_spec(section, key, names, warnings))
+            confinement = read_confinement(section, warnings)
+            if confinement.keys:
+                confinements[f"{name}_{key}"] = confinement
+            if own := [*_objections(section, parts), *confinement.objections]:
+                objections[f"{name}_{key}"] = own
         # A service's first mistake must not hide its others.
         for setting in section.names() if len(services) == count else ():
             with mistakes.collect():
@@ -137,7 +164,18 @@ def stack_of(name: str, document: Document, mistakes: Mistakes | None = None) ->
         warnings,
         sections,
         confidential=document.confidential,
+        objections=objections,
+        confinements=confinements,
     )
+
+
+def _objections(service: Section, parts: Mapping[str, Section]) -> list[Objection]:
+    """Return the objections to a service, and to its secrets and configs."""
+    sections = [service]
+    for kind in ("secrets", "configs"):
+        sources = [entry.text("source") or "" for entry in service.entries(kind)]
+        sections += map(parts[kind].section, sources)
+    return [objection for section in sections for objection in section.items(OBJECTIONS_KEY)]
 
 
 def _network(stack: str, key: str, networks: Section) -> dict[str, Any]:

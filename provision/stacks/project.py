@@ -6,9 +6,11 @@ import copy
 import os
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from provision.compose import Source, for_swarm, load_stack
 from provision.compose.build import Build, build_secrets, require_images, take_builds
@@ -21,7 +23,7 @@ from provision.compose.reading import Reading
 from provision.compose.section import Section
 from provision.compose.service import IGNORED_KEYS
 from provision.compose.sources import in_first_folder
-from provision.compose.stack import Readings, Stack, check_stack_name, stack_of
+from provision.compose.stack import DotenvEffect, Readings, Stack, check_stack_name, stack_of
 from provision.compose.swarm_rules import check_service
 from provision.errors import DataError, Location, UsageError
 from provision.text_files import decode, read_bytes
@@ -41,11 +43,13 @@ class ProjectFiles:
 
     Parameters:
         earlier: the files that releases up to 0.5.0 chose, if they are other ones.
+        is_dotenv_implied: the Compose files were named, and ``variables`` were not.
     """
 
     compose: Sequence[str]
     variables: Sequence[str] = ()
     earlier: ProjectFiles | None = field(default=None, compare=False)
+    is_dotenv_implied: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,19 +61,19 @@ class Project:
 
 
 def find_files(stack: str, files: Sequence[str], env_files: Sequence[str]) -> ProjectFiles:
-    """Return the given files, or else those that `docker compose` reads in this folder.
+    """Return the given files, and otherwise those that `docker compose` reads in this folder.
 
     Raises:
         UsageError: there is no Compose file.
         DataError: a file with variables is invalid.
     """
-    if files:
+    if files and env_files:
         return ProjectFiles(files, env_files)
     given = env_files or [name for name in os.getenv("COMPOSE_ENV_FILES", "").split(",") if name]
     is_disabled = os.getenv("COMPOSE_DISABLE_ENV_FILE", "").lower() in ("1", "t", "true")
     variables = given or ([] if is_disabled else _first_of(DOTENV))
     main = _first_of(*COMPOSE_FILES)
-    compose = _listed_files(variables) or (main and main + _first_of(*OVERRIDE_FILES))
+    compose = files or _listed_files(variables) or (main and main + _first_of(*OVERRIDE_FILES))
     if not compose:
         raise UsageError(
             f"the Compose file is missing: {Path.cwd()} contains none of "
@@ -77,8 +81,10 @@ def find_files(stack: str, files: Sequence[str], env_files: Sequence[str]) -> Pr
             hint=f"run `provision deploy stack -c FILE {stack}`, or change to the file's folder",
         )
     folder = Path(compose[0]).parent
-    if not (given or is_disabled or folder.samefile(".")):
+    if not (given or is_disabled or folder.resolve() == Path.cwd()):
         variables = [*_first_of(str(folder / DOTENV)), *variables]
+    if files:
+        return ProjectFiles(files, variables, is_dotenv_implied=bool(variables))
     chosen = earlier = ProjectFiles(compose, variables)
     for path in map(Path, main):
         overrides = (f"{path.stem}.override{suffix}" for suffix in (path.suffix, ".yaml", ".yml"))
@@ -130,8 +136,14 @@ def read_project(
     sources = read_sources(files.compose)
     confidential = Confidential(sources[0].folder)
     read = partial(_read, name, environment, confidential, build=build, profiles=profiles)
-    project, is_adopted = read(files, sources, Reading.COMPOSE, warn)
-    if is_adopted:
+    project, chosen_reading = read(files, sources, Reading.COMPOSE, warn)
+    if files.is_dotenv_implied:
+        with suppress(DataError):  # Files that need the variables were never deployed without.
+            plain = read(ProjectFiles(files.compose), sources, Reading.COMPOSE, lambda text: None)
+            specs = (_specs_by_name(project.stack), _specs_by_name(plain[0].stack))
+            effect = DotenvEffect(files.variables, *specs)
+            project = replace(project, stack=replace(project.stack, unread_dotenv=effect))
+    if chosen_reading == "2":
         return project
     earlier: Stack | DataError
     try:
@@ -143,8 +155,13 @@ def read_project(
     if earlier == stack:
         return project
     names = [*files.earlier.compose, *files.earlier.variables] if files.earlier else []
-    readings = Readings(replace(stack, **copy.deepcopy(stack.data())), earlier, names)
+    current = replace(stack, **copy.deepcopy(stack.data()))
+    readings = Readings(current, earlier, names, is_earlier_chosen=chosen_reading == "1")
     return replace(project, stack=replace(stack, readings=readings))
+
+
+def _specs_by_name(stack: Stack) -> dict[str, dict[str, Any]]:
+    return {spec["Name"]: copy.deepcopy(spec) for spec in stack.services}
 
 
 def _read(
@@ -158,8 +175,8 @@ def _read(
     *,
     build: bool,
     profiles: Sequence[str],
-) -> tuple[Project, bool]:
-    """Return one reading of a project, and ``Document.adopts_reading``."""
+) -> tuple[Project, str | None]:
+    """Return one reading of a project, and ``Document.chosen_reading``."""
     warnings: list[str] = []
     values = _variables(files.variables, environment, reading, warnings)
     if reading is Reading.COMPOSE:
@@ -173,7 +190,7 @@ def _read(
             document = read_document(
                 sources, variables, ("name", "version"), mistakes, reading, confidential
             )
-            is_adopted = document.adopts_reading
+            chosen_reading = document.chosen_reading
             document.confidential.files.update(files.variables)
             declared = list(document.parts["services"].names())
             document = for_swarm.with_profiles(document, profiles, mistakes)
@@ -199,7 +216,7 @@ def _read(
                 with mistakes.collect():
                     check_service(services.section(spec["Name"].removeprefix(f"{name}_")), spec)
         mistakes.raise_all()
-        return Project(stack, builds), is_adopted
+        return Project(stack, builds), chosen_reading
     finally:
         warnings += document.warnings if document else []
         folders = [Path(sources[0].folder), Path.cwd()]
@@ -283,9 +300,8 @@ def _ignored_dotenv(
             continue  # The file may belong to another program.
         if names:
             shown = DOTENV if path.parent == Path.cwd() else path
-            option = "--env-file" if files.variables else "-c"
             yield (
-                f"{shown} defines {', '.join(names)}, but is not read with {option}; "
+                f"{shown} defines {', '.join(names)}, but is not read with --env-file; "
                 f"add `--env-file {shown}` to use it"
             )
 

@@ -18,8 +18,11 @@ from typing import Any
 from provision.agent.docker.service_state import is_job
 from provision.agent.docker.stack_specs import differences, keep_earlier_sources
 from provision.compose.for_swarm import IMPLIED_KEY, SHARED_MEMORY, Implied
+from provision.compose.objections import Unfollowed
 from provision.compose.stack import Stack
+from provision.errors import DataError
 from provision.stacks.planning.earlier_reading import EARLIER, LABEL, READING, with_earlier_reading
+from provision.stacks.planning.review import refuse_unread_dotenv, was_reviewed
 
 __all__ = ["LABEL", "READING", "UNTIL", "carry_over", "is_carried_over"]
 
@@ -45,10 +48,12 @@ def carry_over(
         lasting: the services that have a running task, and none that has finished.
 
     Raises:
-        DataError: services rely on the earlier reading, in which the files are invalid.
+        DataError: services rely on an earlier reading, and the files have not chosen one.
     """
+    refuse_unread_dotenv(stack, running)
     stack, with_earlier = with_earlier_reading(stack, running, warn)
     services = copy.deepcopy(stack.services)
+    objections = dict(stack.objections)
     for index, section in enumerate(stack.sections.get("services", ())):
         spec = services[index]
         name = spec["Name"]
@@ -56,21 +61,25 @@ def carry_over(
         implied = section.raw(IMPLIED_KEY) or Implied()
         if old and implied.runs_once and _relies_on_restarts(spec, old, implied, name in lasting):
             _undo_restart_policy(spec, implied)
-            warn(
-                f"service {name} keeps restarting, as it did before; to run it only once, add "
-                "`restart_policy: {condition: none}` below deploy"
+            error = DataError(
+                f"service {name} keeps restarting, as it did before, although its file says that "
+                "it runs once",
+                at=section.location("restart"),
+                hint="add `restart_policy: {condition: none}` below deploy, or `condition: any` "
+                "to keep restarting",
             )
+            objections[name] = [*objections.get(name, ()), Unfollowed(error)]
         undisturbed = _keeping_tasks(spec, old, implied, warn) if old else None
         if undisturbed:
             services[index] = undisturbed
         else:
             spec["Labels"][LABEL] = EARLIER if name in with_earlier else READING
-    return replace(stack, services=services)
+    return replace(stack, services=services, objections=objections)
 
 
 def _relies_on_restarts(wanted: Spec, old: Spec, implied: Implied, is_lasting: bool) -> bool:
     """Return whether a service is a server that restarts, unlike a migration that Swarm repeats."""
-    if not _restarts(old) or is_job(old):
+    if not _restarts(old) or is_job(old) or was_reviewed(old):
         return False
     has_new_command = any(path.endswith((".Command", ".Args")) for path in differences(old, wanted))
     is_migration = implied.is_awaited and (has_new_command or not is_lasting)

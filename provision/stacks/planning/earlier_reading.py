@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from provision.agent.docker.stack_specs import IMAGE_LABEL
+from provision.compose.review import READING_LABEL
 from provision.compose.section import Section
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location
@@ -29,7 +30,7 @@ from provision.stacks.planning.spec_settings import (
     spec_of,
 )
 
-LABEL = "provision.compose"
+LABEL = READING_LABEL
 """The label of a service that ignores no setting."""
 EARLIER = "1"
 """Its value for the earlier reading."""
@@ -93,7 +94,8 @@ def with_earlier_reading(
     """Return the stack with what it keeps, and the services that stay with the earlier reading.
 
     Raises:
-        DataError: services rely on the earlier reading, in which the files are invalid.
+        DataError: services rely on the earlier reading, and the files have not chosen it, or are
+            invalid in it.
     """
     readings = stack.readings
     if not readings:
@@ -137,6 +139,17 @@ def with_earlier_reading(
     if not notes:
         return stack, ()
 
+    if not readings.is_earlier_chosen:
+        # An edit of a disputed setting looks like an unchanged file, and would have no effect.
+        message = (
+            f"stack {stack.name} runs as earlier releases read its files, so that edits may have "
+            f"no effect: {'; '.join(notes)}"
+        )
+        raise DataError(
+            stack.confidential.hide(message, parts=True),
+            hint=f"to get what `docker compose` reads, {_ADOPT}, and review `--check --diff`; "
+            f"`compose: {EARLIER}` keeps the earlier reading",
+        )
     for warning in _warnings(notes, services, readings.earlier_files):
         warn(stack.confidential.hide(warning, parts=True))
     stack = _with_services(stack, specs, origins)
@@ -300,8 +313,13 @@ def _with_services(stack: Stack, specs: Mapping[str, Spec], origins: Mapping[str
     """
     sections = []
     dependencies = {}
+    objections = {}
+    confinements = {}
     for name in specs:
         origin = origins[name]
+        objections[name] = origin.objections.get(name, ())
+        if name in origin.confinements:
+            confinements[name] = origin.confinements[name]
         position = list(_by_name(origin)).index(name)
         sections.append(origin.sections["services"][position])
         declared = origin.dependencies.get(name, {})
@@ -313,6 +331,8 @@ def _with_services(stack: Stack, specs: Mapping[str, Spec], origins: Mapping[str
         services=list(specs.values()),
         sections={**stack.sections, "services": sections},
         dependencies=dependencies,
+        objections=objections,
+        confinements=confinements,
     )
 
 

@@ -32,6 +32,8 @@ _FILE_NAME = re.compile(
     r".*\.(cfg|cnf|conf|crt|db|env|ini|js|json|key|pem|php|py|sh|sql|sqlite3?|toml|txt|xml|ya?ml)"
     r"|(.*/)?[A-Z]\w+file"
 )
+_DATA_FILE = re.compile(r".*\.(db|log|rdb|sqlite3?)|(.*/)?acme\.json")
+_SQLITE = b"SQLite format 3\0"
 
 
 @dataclass(frozen=True, slots=True)
@@ -319,10 +321,9 @@ class Mounts:
         subject = f"service {bind.service} mounts {bind.source}, which no node has"
         reason = self._why_not_sent(bind, path)
         if path and not reason:
-            self._sent_files.replace_mount(bind.spec, bind.mount, path)
             if bind.is_writable:
-                advice = self._advice_for_writable_copy(bind, path)
-                self._plan.warn(f"{bind.at.hide(subject)}, so it gets a read-only copy; {advice}")
+                self._announce_read_only_copy(bind, path, subject)
+            self._sent_files.replace_mount(bind.spec, bind.mount, path)
             return
 
         message = f"{subject}, and which cannot be sent: {reason}"
@@ -330,6 +331,17 @@ class Mounts:
         if self._all_nodes_answer and waits_for_tasks:  # The deployment is certain to fail.
             raise DataError(message, at=bind.at, hint=_hint_for_unsent(bind, path))
         self._plan.warn(bind.at.hide(message))
+
+    def _announce_read_only_copy(self, bind: _Bind, path: ProjectPath, subject: str) -> None:
+        """Warn that a writable mount is sent. Raises DataError if it may be new data."""
+        advice = self._advice_for_writable_copy(bind, path)
+        if _may_be_written(bind, path) and not self._was_sent(bind):
+            raise DataError(
+                f"{subject}, so it would get a read-only copy, and could not save anything there",
+                at=bind.at,
+                hint=advice,
+            )
+        self._plan.warn(f"{bind.at.hide(subject)}, so it gets a read-only copy; {advice}")
 
     def _refuse_copy_over_data(self, bind: _Bind) -> None:
         """Raise DataError if the running service has data with files at a mount's target."""
@@ -356,12 +368,20 @@ class Mounts:
         return path.error
 
     def _advice_for_writable_copy(self, bind: _Bind, path: ProjectPath) -> str:
-        """Return how to end the warning about a writable mount that gets a read-only copy."""
+        """Return how to say whether a writable mount is meant for reading, or as data."""
         other_paths = self._request.paths.keys() - {bind.source}
         has_inner_mounts = any(is_within(other, bind.source) for other in other_paths)
         if has_inner_mounts or path.relative == ".":  # It is the project's code, and no data.
             return "add :ro"
         return f"add :ro, or {_how_to_seed(bind)}"
+
+
+def _may_be_written(bind: _Bind, path: ProjectPath) -> bool:
+    """Return whether a mount may be data. A single text file and a folder like conf.d are not."""
+    if path.kind == "folder":
+        return not bind.target.endswith(".d")
+    is_database = any(file.content.startswith(_SQLITE) for file in path.files)
+    return is_database or bool(_DATA_FILE.fullmatch(path.relative))
 
 
 def _join(node_path: str, outer: str, source: str) -> str:

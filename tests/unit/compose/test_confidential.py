@@ -11,6 +11,8 @@ import provision.compose
 from provision.agent.docker.stack_specs import differences
 from provision.compose.confidential import Confidential, GuardedLocation
 from provision.compose.conflicts import SwarmObjects, check_stack
+from provision.compose.objections import Update
+from provision.compose.review import review
 from provision.errors import DataError
 from provision.stacks.project import find_files, read_project
 
@@ -36,6 +38,7 @@ services:
     mem_limit: "64m"
     shm_size: "1m"
     tmpfs: "/run"
+    security_opt: ["no-new-privileges"]
     ulimits: {nofile: "1"}
     networks: ["net"]
     ports: ["80:80", {target: "81", published: "81", host_ip: "::", protocol: "tcp"}]
@@ -86,6 +89,8 @@ def attempt(text, value="1"):
         files = find_files("st", (), ())
         project = read_project("st", files, {"V": value}, output.append, build="build" in text)
         check_stack(project.stack, SwarmObjects())
+        updates = {spec["Name"]: Update(spec, None) for spec in project.stack.services}
+        review(project.stack, updates, output.append)
     except DataError as error:
         errors = [error, *getattr(error, "others", ())]
         output += [error.render(), repr(error), str(error.args), *traceback.format_exception(error)]
@@ -167,7 +172,10 @@ def test_a_secret_in_the_compose_file_is_not_shown(rest):
 
 def test_a_warning_shows_no_value():
     Path("canary").write_text('A="1"')
-    assert "env_file ${V} keeps" in attempt("services: {a: {image: a, env_file: $V}}", "canary")[1]
+    assert (
+        "env_file ${V} has quotes"
+        in attempt("services: {a: {image: a, env_file: $V}}", "canary")[1]
+    )
 
 
 def test_a_value_does_not_make_an_optional_env_file_required():
@@ -220,10 +228,10 @@ def test_a_result_shows_neither_old_nor_new_values(later):
 
 
 @pytest.mark.parametrize("line", ['OPEN="canary', "OPEN=${canary"])
-def test_a_line_that_compose_refuses_hides_no_other_warning(line):
+def test_a_line_that_compose_refuses_hides_no_other_variable(line):
     Path("app.env").write_text(f"FIRST='canary'\n{line}\nLAST=canary # comment\n")
     errors, output = attempt("services: {a: {image: a, env_file: app.env}}")
-    assert not errors
+    assert len(errors) == 1
     assert all(name in output for name in ("FIRST", "OPEN", "LAST"))
 
 

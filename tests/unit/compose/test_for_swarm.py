@@ -33,13 +33,13 @@ def test_an_everyday_project_is_translated_without_a_warning(tmp_path):
     ]
 
 
-def test_env_file_keeps_its_quotes_with_a_warning_that_has_no_value():
-    warnings = []
+def test_the_objection_to_quotes_in_an_env_file_has_no_value():
     files = {".env": FILES[".env"], "compose.yaml": "services: {a: {image: a, env_file: .env}}"}
-    assert '"two words" # for' in str(read(files, warnings.append).stack.services)
-    (warning,) = warnings
-    assert "PASSWORD" in warning
-    assert "two words" not in warning
+    stack = read(files, pytest.fail).stack
+    assert '"two words" # for' in str(stack.services)
+    (objection,) = stack.objections["st_a"]
+    assert "PASSWORD" in objection.warning
+    assert "two words" not in objection.warning
 
 
 def test_one_run_reports_all_mistakes():
@@ -74,23 +74,29 @@ services:
     ("setting", "reason"),
     [
         ("depends_on: {db: {condition: service_healthy}}", "'db', which is not in this deployment"),
-        ("depends_on: [db]", "'db', which is not in this deployment"),
         ("depends_on: {a: {condition: service_healthy}}", "a does not wait for a"),
         ("depends_on: {b: {condition: healthy}}", "condition"),
         ("depends_on: {b: {timeout: 3}}", "no 'timeout'"),
-        ("depends_on: b", "not a mapping"),
         ("shm_size: plenty", "shm_size"),
         ("container_name: [x]", "container_name"),
     ],
 )
-def test_a_setting_that_was_always_accepted_is_ignored_with_a_warning(setting, reason):
-    text, warnings = "services: {b: {image: b}, a: {image: a, MORE}}", []
-    stack = read({"compose.yaml": text.replace("MORE", setting)}, warnings.append).stack
+def test_a_setting_that_a_running_service_may_have_ignored_gets_an_objection(setting, reason):
+    text = "services: {b: {image: b}, a: {image: a, MORE}}"
+    stack = read({"compose.yaml": text.replace("MORE", setting)}, pytest.fail).stack
     plain = read({"compose.yaml": text.replace("MORE", "")}).stack
     assert stack.services == plain.services
     assert set(stack.dependencies.get("st_a", {}).values()) <= {"started"}
+    (objection,) = stack.objections["st_a"]
+    assert reason in objection.warning and "compose.yaml:1" in objection.warning
+
+
+def test_dependencies_without_a_wait_get_no_objection():
+    text, warnings = "services: {b: {image: b, depends_on: [db]}, a: {image: a, depends_on: b}}", []
+    stack = read({"compose.yaml": text}, warnings.append).stack
+    assert (stack.dependencies, stack.objections) == ({"st_a": {"st_b": "started"}}, {})
     (warning,) = warnings
-    assert reason in warning and "compose.yaml:1" in warning
+    assert "'db', which is not in this deployment" in warning
 
 
 def test_cycles_lose_only_their_weakest_dependencies():
@@ -103,11 +109,12 @@ services:
   pong: {image: a, depends_on: {ping: {condition: service_healthy}, other: {required: false}}}
 """
     warnings = []
-    assert read({"compose.yaml": text}, warnings.append).stack.dependencies == {
+    stack = read({"compose.yaml": text}, warnings.append).stack
+    assert stack.dependencies == {
         "st_web": {"st_migrate": "completed"},
         "st_migrate": {"st_db": "healthy"},
     }
-    assert len(warnings) == 2
+    assert (len(warnings), stack.objections.keys()) == (1, {"st_ping", "st_pong"})
 
 
 def test_a_secret_of_a_build_stays_out_of_the_swarm():

@@ -50,7 +50,22 @@ def container(stack):
 
 
 def deploy(files, old, warn=print):
-    return carry_over(read(files).stack, specs(old) if old else {}, (), warn)
+    return carry_over(choosing_earlier(read(files).stack), specs(old) if old else {}, (), warn)
+
+
+def choosing_earlier(stack):
+    readings = stack.readings and replace(stack.readings, is_earlier_chosen=True)
+    return replace(stack, readings=readings)
+
+
+@pytest.mark.parametrize(("choice", "url"), [(1, "URL=canary"), (2, "URL=edited")])
+def test_an_edit_that_would_have_no_effect_is_refused_until_the_file_chooses(choice, url):
+    running, edited = specs(released(SHADOWED)), web("environment: [URL=edited]")
+    with pytest.raises(DataError, match="keeps its variable URL") as caught:
+        carry_over(read({MAIN: edited}).stack, running, (), print)
+    assert "canary" not in caught.value.render()
+    chosen = read({MAIN: f"{edited}\nx-provision: {{compose: {choice}}}"}).stack
+    assert container(carry_over(chosen, running, (), print))["Env"] == [url]
 
 
 @pytest.mark.parametrize(
@@ -131,7 +146,7 @@ def test_copied_files_and_builds_stay():
 @generated(100)
 @given(merges.projects())
 def test_no_merge_disturbs_a_running_service(files):
-    stack = read(files).stack
+    stack = choosing_earlier(read(files).stack)
     running = specs(stack.readings.earlier if stack.readings else stack)
     inputs = copy.deepcopy((stack.services, running))
     for name, spec in specs(carry_over(stack, running, (), print)).items():

@@ -44,7 +44,7 @@ def test_the_override_file_is_read_only_without_c() -> None:
     Path("compose.yaml").write_text(WEB)
     Path("compose.override.yml").write_text("services: {web: {image: other}}")
     assert read()[0] == "other"
-    assert read(["compose.yaml"])[0] == "web:none"
+    assert read(["compose.yaml"])[0] == "web:sesame"
 
 
 def test_a_folder_without_a_compose_file_is_an_error() -> None:
@@ -59,15 +59,25 @@ def test_a_virtual_environment_named_dotenv_is_not_read() -> None:
     assert read() == ("web:none", [])
 
 
-def test_with_c_dotenv_is_only_mentioned() -> None:
+def test_with_c_the_dotenv_files_here_and_beside_the_file_are_read() -> None:
+    Path("app").mkdir()
+    Path("app/a.yml").write_text(WEB)
+    Path("app/.env").write_text("TAG=beside")
+    assert read(["app/a.yml"]) == ("web:sesame", [])
+    Path(".env").unlink()
+    assert read(["app/a.yml"]) == ("web:beside", [])
+
+
+def test_with_another_env_file_dotenv_is_only_mentioned() -> None:
     Path("a.yml").write_text(WEB)
-    note = ".env defines TAG, but is not read with -c; add `--env-file .env` to use it"
-    assert read(["a.yml"]) == ("web:none", [note])
-    assert read(["a.yml"], TAG="2") == ("web:2", [])
+    Path("prod.env").touch()
+    note = ".env defines TAG, but is not read with --env-file; add `--env-file .env` to use it"
+    assert read(["a.yml"], ["prod.env"]) == ("web:none", [note])
+    assert read(["a.yml"], ["prod.env"], TAG="2") == ("web:2", [])
     Path("a.yml").write_text(WEB.replace(":-", ":?"))
     warnings: list[str] = []
     with pytest.raises(DataError, match="TAG is required"):
-        read_project("shop", find_files("shop", ["a.yml"], []), {}, warnings.append)
+        read_project("shop", find_files("shop", ["a.yml"], ["prod.env"]), {}, warnings.append)
     assert warnings == [note]
 
 

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from provision.access import homes
 from provision.access.view import ClusterView
 from provision.agent.docker.connection import connect
 from provision.agent.modules.docker_stack import SPEC
@@ -23,6 +24,7 @@ from provision.stacks import commands, executor
 from provision.stacks.project import read_stack
 from provision.stacks.request import DeployOptions
 from tests.unit.agent.docker.fake_engine import FakeEngine
+from tests.unit.compose.support import web
 from tests.unit.fake_nodes import FakeNodes
 from tests.unit.runner.harness import Project, Recorded
 
@@ -41,6 +43,7 @@ def engine() -> Iterator[Any]:
         fake.answers = {
             ("GET", "/info"): (200, {"Swarm": swarm}),
             ("GET", "/networks"): (200, b"[]"),
+            ("GET", "/nodes"): (200, b"[]"),
             ("GET", "/services"): (200, b"[]"),
             ("GET", "/secrets"): (200, b"[]"),
             ("GET", "/configs"): (200, b"[]"),
@@ -173,3 +176,46 @@ def test_errors_in_compose_files_have_a_location(
     run = deploy(project, engine, f"{tmp_path}/stack.yml")
     assert f"{tmp_path}/stack.yml:4:5" in str(run.results("a")[0])
     assert "did you mean 'ports'" in str(run.results("a")[0])
+
+
+def run_with(engine: Any, spec: dict[str, Any]) -> None:
+    """Let the swarm have a service of the stack, and its network."""
+    spec["TaskTemplate"]["Networks"][0]["Target"] = "net1"
+    network = {"Id": "net1", "Name": "st_default", "Scope": "swarm", "Driver": "overlay"}
+    network["Labels"] = {"com.docker.stack.namespace": "st"}
+    row = {"ID": "svc1", "Version": {"Index": 1}, "Spec": spec}
+    engine.answers["GET", "/networks"] = (200, json.dumps([network]).encode())
+    engine.answers["GET", "/services"] = (200, json.dumps([row]).encode())
+    engine.answers["GET", "/services/svc1"] = (200, row)
+    engine.answers["POST", "/services/svc1/update"] = (200, {})
+    engine.answers["GET", "/tasks"] = (200, b"[]")
+
+
+def posted(engine: Any) -> dict[str, Any]:
+    return {path: body for method, _, path, _, body in engine.requests if method == "POST"}
+
+
+def test_an_update_keeps_the_home_of_a_service(project: Project, engine: Any) -> None:
+    home = homes.constraint("st_web")
+    run_with(engine, web(f"volumes: ['/a:/a'], deploy: {{placement: {{constraints: [{home}]}}}}"))
+    run = deploy(project, engine, "{services: {web: {image: other, volumes: ['/a:/a']}}}")
+    assert run.exit_code == 0
+    assert homes.constraints(posted(engine)["/services/svc1/update"]) == [home]
+
+
+@pytest.mark.parametrize(("version", "code"), [("28.1.0", 0), ("24.0.9", 2)])
+def test_a_new_service_is_confined_or_refused(
+    project: Project, engine: Any, version: str, code: int
+) -> None:
+    nodes = [{"Description": {"Engine": {"EngineVersion": version}}}]
+    engine.answers["GET", "/nodes"] = (200, json.dumps(nodes).encode())
+    compose = "{services: {web: {image: i, security_opt: [no-new-privileges]}}}"
+    assert deploy(project, engine, compose).exit_code == code
+    assert bool(posted(engine)) == ("'NoNewPrivileges': True" in str(posted(engine))) == (code == 0)
+
+
+def test_an_unset_variable_does_not_empty_a_running_value(project: Project, engine: Any) -> None:
+    run_with(engine, web("environment: [URL=live]"))
+    run = deploy(project, engine, "{services: {web: {image: i, environment: [URL=$UNSET]}}}")
+    assert "URL would be empty" in run.results("a")[0]["msg"]
+    assert not posted(engine)
