@@ -39,10 +39,8 @@ if TYPE_CHECKING:
 
 AS_ANSIBLE = "PROVISION_AS_ANSIBLE"
 """The environment variable that turns off the runner's tolerances."""
-HIDE_VAULT_DIFFS = "PROVISION_HIDE_VAULT_DIFFS"
-"""The environment variable that keeps the values of a vault out of diffs."""
 HIDE_SECRETS = "PROVISION_HIDE_SECRETS"
-"""The environment variable that keeps the values of vaults and prompts out of all output."""
+"""The environment variable that shows the values of vaults and prompts if it is 0."""
 OVERWRITE = "PROVISION_OVERWRITE"
 """The environment variable that lets a rehearsal replace fetched files and stored passwords."""
 OPTIONS = {
@@ -89,18 +87,16 @@ class AnsibleSettings:
         unused: settings that have an effect in Ansible, but not in provision.
         values: the settings by ``Setting.field``.
         as_ansible: whether `AS_ANSIBLE` is on.
-        hides_vault_diffs: whether `HIDE_VAULT_DIFFS` is on.
         lets_rehearsals_overwrite: whether `OVERWRITE` is on.
-        hides_secrets: whether `HIDE_SECRETS` is on, or None if it is not set.
+        hides_secrets: false if `HIDE_SECRETS` is off.
     """
 
     file: Path | None = None
     unused: list[str] = field(default_factory=list)
     values: dict[str, Any] = field(default_factory=dict)
     as_ansible: bool = False
-    hides_vault_diffs: bool = False
     lets_rehearsals_overwrite: bool = False
-    hides_secrets: bool | None = None
+    hides_secrets: bool = True
 
     def get(self, name: str, default: Any = None) -> Any:
         return self.values.get(name, default)
@@ -232,10 +228,7 @@ def read_settings(
     """
     settings = AnsibleSettings(_find_file(environment, trust_folder))
     settings.as_ansible = _flag(environment.get(AS_ANSIBLE) or "no", f"${AS_ANSIBLE}")
-    hide_diffs = environment.get(HIDE_VAULT_DIFFS) or "no"
-    settings.hides_vault_diffs = _flag(hide_diffs, f"${HIDE_VAULT_DIFFS}")
-    if hide_secrets := environment.get(HIDE_SECRETS):
-        settings.hides_secrets = _flag(hide_secrets, f"${HIDE_SECRETS}")
+    settings.hides_secrets = _flag(environment.get(HIDE_SECRETS) or "yes", f"${HIDE_SECRETS}")
     overwrite = environment.get(OVERWRITE) or "no"
     settings.lets_rehearsals_overwrite = _flag(overwrite, f"${OVERWRITE}")
     file_values = _read_file(settings.file) if settings.file else {}

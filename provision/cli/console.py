@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TextIO
 
 import click
 
-from provision.cli import hidden_secrets
 from provision.cli.context import Settings, settings
 from provision.errors import UsageError
 
@@ -116,7 +115,6 @@ def _console(common: Settings, configured: AnsibleSettings) -> Iterator[Subscrib
         custom_stats=configured.get("show_custom_stats", True),
         trace=configured.get("debug", False),
         deprecations=configured.get("deprecation_warnings", True),
-        names_secrets=hidden_secrets.chosen(configured) is None,
     )
     color = common.color
     if color is None and (configured.get("nocolor") or configured.get("force_color")):

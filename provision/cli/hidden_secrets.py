@@ -1,35 +1,59 @@
-"""Decide whether a run hides the values of vaults and prompts."""
+"""Hide the values of vaults in the commands that print variables without running a playbook."""
 
 from __future__ import annotations
 
-from pathlib import Path
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
+from typing import Any
 
-if TYPE_CHECKING:
-    from provision.cli.ansible_cfg import AnsibleSettings
-    from provision.inventory import Inventory
-
-
-def hides_secrets(configured: AnsibleSettings, inventory: Inventory) -> bool:
-    """Return the choice of the environment, or else of the project. A rehearsal hides them."""
-    choice = chosen(configured)
-    return inventory.rehearsal is not None if choice is None else choice
+from provision.cli.ansible_cfg import ansible_settings
+from provision.inventory import Host, Inventory
+from provision.inventory.model import merge_variables
+from provision.inventory.variable_files import EncryptedFiles
+from provision.inventory.vault import Vault
+from provision.located import VaultText
+from provision.runner.masking import HIDDEN
 
 
-def chosen(configured: AnsibleSettings) -> bool | None:
-    """Return whether the user wants them hidden, or None if nothing says so.
+class VariableMask:
+    """Replaces the variables that are written in encrypted files, however short their values are.
 
-    Raises:
-        DataError: a provision.yaml with this setting is not valid.
+    Attributes:
+        has_hidden: whether it has replaced a value.
     """
-    if configured.hides_secrets is not None:
-        return configured.hides_secrets
-    try:
-        has_setting = b"hide_secrets" in Path("provision.yaml").read_bytes()
-    except OSError:
-        return None
-    if not has_setting:  # A run with its own inventory needs nothing else of that file.
-        return None
-    from provision.cluster.project.project_file import read_project_file
 
-    return read_project_file(Path.cwd()).hides_secrets
+    def __init__(self) -> None:
+        self.has_hidden = False
+        self._is_on = ansible_settings().hides_secrets
+        self._is_from_vault = EncryptedFiles().contain
+
+    def __call__(self, variables: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return variables as one file or inventory sets them, without the secret values."""
+        if not (self._is_on and Vault.plaintexts):
+            return variables
+        has_encrypted_file = self._is_from_vault(variables)
+        return {
+            name: self._hidden(value, is_secret=has_encrypted_file or self._is_from_vault(name))
+            for name, value in variables.items()
+        }
+
+    def of_host(self, inventory: Inventory, host: Host) -> Mapping[str, Any]:
+        """Return the merged variables of a host without the secret values."""
+        variables = inventory.variables(host)  # This decrypts the host's files.
+        if not (self._is_on and Vault.plaintexts):
+            return variables
+        merged: dict[str, Any] = {}
+        for _, layer in inventory.layers(host):
+            masked = self(layer)
+            merged = merge_variables(merged, masked) if inventory.merges else {**merged, **masked}
+        return merged
+
+    def _hidden(self, value: Any, *, is_secret: bool) -> Any:
+        if isinstance(value, VaultText) or value is None:
+            return value
+        is_secret = is_secret or self._is_from_vault(value)
+        if isinstance(value, Mapping):
+            return {key: self._hidden(part, is_secret=is_secret) for key, part in value.items()}
+        if isinstance(value, list | tuple):
+            return [self._hidden(part, is_secret=is_secret) for part in value]
+        self.has_hidden |= is_secret
+        return HIDDEN if is_secret else value

@@ -9,11 +9,11 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
-from provision.cli.ansible_cfg import ansible_settings
+from provision.cli.ansible_cfg import HIDE_SECRETS, ansible_settings
 from provision.cli.cluster_inventory import (
     WholeInventory,
     has_inventory_machines,
@@ -124,6 +124,7 @@ def inventory(
     playbook_dir: Path | None = None,
 ) -> None:
     """Show an inventory in the format of `ansible-inventory`."""
+    from provision.cli.hidden_secrets import VariableMask
     from provision.inventory.export import as_graph, as_list
 
     # Scripts take a cluster's list for its nodes, and may give it to ansible-playbook.
@@ -138,12 +139,16 @@ def inventory(
     loaded_inventory.load_adjacent(playbook_dir or Path.cwd())
     if not ansible_settings().get("inject_fact_vars", True):  # Ansible then always defines it.
         loaded_inventory.groups["all"].vars.setdefault("ansible_local", {})
+    mask = VariableMask()
+    variables_of = partial(mask.of_host, loaded_inventory)
     if name is not None:
-        _print_json(loaded_inventory.variables(_host(loaded_inventory, name)))
+        _print_json(variables_of(_host(loaded_inventory, name)))
     elif mode == "graph":
         click.echo(as_graph(loaded_inventory), nl=False)
     else:
-        _print_json(as_list(loaded_inventory))
+        _print_json(as_list(loaded_inventory, variables_of))
+    if mask.has_hidden:  # A script must not take the asterisks for the values.
+        click.echo(f"the values of vaults are hidden; {HIDE_SECRETS}=0 shows them", err=True)
 
 
 def _host(inventory: Inventory, name: str) -> Host:
@@ -195,6 +200,8 @@ def explain(
     sets while it runs are not included: facts, results, and the variables of blocks, tasks, and
     includes.
     """
+    from provision.cli.hidden_secrets import VariableMask
+
     vault = playbook_vault(settings(ctx), sources, vault_files, vault_ids, ask_vault_pass)
     whole = WholeInventory(as_written=True, job_sources=job_sources(settings(ctx), sources))
     selected_sources = list(sources) or default_sources(settings(ctx))
@@ -220,33 +227,45 @@ def explain(
             hint=did_you_mean(variable, names)
             or (None if playbook else "use -p FILE to include the plays and roles of a playbook"),
         )
+    mask = VariableMask()
+    shown = [
+        _Definition(label, _location(layer, variable), mask(layer)[variable])
+        for label, layer in definitions
+    ]
     if as_json:
-        print_json([_definition_as_json(variable, level) for level in definitions])
+        print_json([_definition_as_json(definition) for definition in shown])
     else:
-        _show_definitions(variable, definitions, merges=loaded_inventory.merges)
+        _show_definitions(shown, merges=loaded_inventory.merges)
 
 
-def _definition_as_json(variable: str, level: Level) -> dict[str, Any]:
+class _Definition(NamedTuple):
+    """A place that sets a variable, and the value as it may be shown."""
+
+    label: str
+    location: str
+    value: Any
+
+
+def _definition_as_json(definition: _Definition) -> dict[str, Any]:
     from provision.located import VaultText
 
-    label, layer = level
-    is_encrypted = isinstance(layer[variable], VaultText)
+    is_encrypted = isinstance(definition.value, VaultText)
     return {
-        "source": label,
-        "location": _location(layer, variable).strip(),
-        "value": None if is_encrypted else layer[variable],
+        "source": definition.label,
+        "location": definition.location.strip(),
+        "value": None if is_encrypted else definition.value,
         "is_encrypted": is_encrypted,
     }
 
 
-def _show_definitions(variable: str, definitions: Sequence[Level], *, merges: bool) -> None:
-    for number, (label, layer) in enumerate(definitions, 1):
-        click.echo(f"{number}. {click.style(label, fg='cyan')}{_location(layer, variable)}")
-        text = _format(layer[variable])
+def _show_definitions(definitions: Sequence[_Definition], *, merges: bool) -> None:
+    for number, (label, location, value) in enumerate(definitions, 1):
+        click.echo(f"{number}. {click.style(label, fg='cyan')}{location}")
+        text = _format(value)
         click.echo(f"   {text if number == len(definitions) else click.style(text, dim=True)}")
     if len(definitions) > 1:
-        click.echo(f"\n{definitions[-1][0]} has the highest precedence.")
-        if merges and isinstance(value := _merged_value(variable, definitions), Mapping):
+        click.echo(f"\n{definitions[-1].label} has the highest precedence.")
+        if merges and isinstance(value := _merged_value(definitions), Mapping):
             click.echo(f"With hash_behaviour = merge, the merged value is {_format(value)}")
 
 
@@ -260,13 +279,13 @@ def _levels_that_set(variable: str, levels: Sequence[Level]) -> Iterator[Level]:
     return (definitions[index] for index in sorted(last_indexes.values()))
 
 
-def _merged_value(variable: str, levels: Sequence[Level]) -> Any:
+def _merged_value(definitions: Sequence[_Definition]) -> Any:
     from provision.inventory.model import merge_variables
 
     merged: dict[str, Any] = {}
-    for _, layer in levels:
-        merged = merge_variables(merged, layer)
-    return merged[variable]
+    for definition in definitions:
+        merged = merge_variables(merged, {"value": definition.value})
+    return merged["value"]
 
 
 def _plays(playbook: Path, vault: Vault | None, variables: Mapping[str, Any]) -> list[Play]:

@@ -8,12 +8,14 @@ from typing import Any
 
 import click
 
+from provision.cli.ansible_cfg import ansible_settings
 from provision.errors import TemplateError
 from provision.installed_ansible import followed_version
 from provision.inventory import Inventory
 from provision.playbook.model import Block, Node, Play, Playbook, Task
 from provision.runner.play.keywords import play_scope, render_keywords
 from provision.runner.play.tags import are_selected, names_of
+from provision.runner.run_secrets import RunSecrets
 from provision.templating import Scope, Templar
 
 
@@ -40,6 +42,7 @@ class Listing:
         if tags and not (self.tags or self.skip_tags):
             self.tags = ("all", "never")
         variables = {"groups": self.inventory.groups_map(), "ansible_version": followed_version()}
+        secrets = RunSecrets(hides_private_values=ansible_settings().hides_secrets)
         for playbook in playbooks:
             click.echo(f"\nplaybook: {playbook.path}")
             for number, parsed_play in enumerate(playbook.plays, 1):
@@ -48,7 +51,7 @@ class Listing:
                 play_tags = self._tags(play, scope)
                 patterns = [play.hosts] if isinstance(play.hosts, str) else list(play.hosts)
                 title = f"play #{number} ({','.join(patterns)}): {play.name}"
-                click.echo(f"\n  {title}\tTAGS: [{','.join(play_tags)}]")
+                click.echo(f"\n  {secrets.hide(title)}\tTAGS: [{','.join(play_tags)}]")
                 if hosts:
                     self._show_hosts(play, [str(pattern) for pattern in patterns])
                 if not (tasks or tags):

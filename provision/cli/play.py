@@ -35,7 +35,6 @@ from provision.cli.connection_options import (
 )
 from provision.cli.console import configured_console
 from provision.cli.context import common_options, settings
-from provision.cli.hidden_secrets import hides_secrets
 from provision.cli.html_report import html_option
 from provision.cli.inventory import default_sources, sources_option
 from provision.cli.isolation import isolation_of
@@ -228,7 +227,6 @@ def command(
 
     values["verbosity"] = common.verbosity
     values["strict"] = strict
-    values["hides_secrets"] = hides_secrets(configured, inventory)
     values.update(_stored_data(ctx, inventory, sources))
     options = _options(values, vault, _ask_step if step else None, configured)
     if flush_cache:
@@ -434,11 +432,10 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
         verbosity=values["verbosity"],
         strict=values["strict"],
         as_ansible=configured.as_ansible,
-        hides_vault_diffs=configured.hides_vault_diffs,
         inject_facts=configured.get("inject_fact_vars", True),
         remote_tmp=configured.get("remote_tmp"),
         config_file=configured.file,
-        hides_secrets=values["hides_secrets"],
+        hides_secrets=configured.hides_secrets,
     )
 
 

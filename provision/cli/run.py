@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from provision.cli import hidden_secrets
 from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings
 from provision.cli.cluster_inventory import (
     WholeInventory,
@@ -124,7 +123,7 @@ def command(
         verbosity=common.verbosity,
         rehearsal=rehearsals_files(common, inventory),
         config_file=configured.file,
-        hides_secrets=hidden_secrets.hides_secrets(configured, inventory),
+        hides_secrets=configured.hides_secrets,
     )
     playbook = _playbook(pattern, module, arguments, configured)
     output = _HostOutput(module.rpartition(".")[2] in _COMMANDS, one_line=one_line, diff=diff)

@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from provision.inventory.inventory import Inventory
-from provision.inventory.model import Group
+from provision.inventory.model import Group, Host
 from provision.located import VaultText
 
 
-def as_list(inventory: Inventory) -> dict[str, Any]:
-    """Return the groups with their hosts and children, and the hosts' variables in ``_meta``."""
+def as_list(
+    inventory: Inventory, variables_of: Callable[[Host], Mapping[str, Any]] | None = None
+) -> dict[str, Any]:
+    """Return the groups with their hosts and children, and the hosts' variables in ``_meta``.
+
+    Parameters:
+        variables_of: replaces ``Inventory.variables``.
+    """
+    variables_of = variables_of or inventory.variables
     hostvars = {
-        host.name: _json_value(inventory.variables(host))
+        host.name: _json_value(variables_of(host))
         for host in inventory.hosts.values()
         if inventory.variables(host)
     }

@@ -9,7 +9,7 @@ from typing import Any
 from provision import text_files
 from provision.errors import DataError, InventoryError, Location
 from provision.inventory.vault import HEADER, Vault, decode, is_encrypted
-from provision.located import parse_yaml
+from provision.located import location_of, parse_yaml
 
 EXTENSIONS = ("", ".yml", ".yaml", ".json")
 
@@ -121,6 +121,22 @@ def is_encrypted_file(path: Path) -> bool:
             return is_encrypted(file.read(len(HEADER)))
     except OSError, ValueError:
         return False
+
+
+class EncryptedFiles:
+    """Tells which values come from encrypted files. It opens each file only once."""
+
+    def __init__(self) -> None:
+        self._is_encrypted: dict[str, bool] = {}
+
+    def contain(self, value: Any) -> bool:
+        """Return whether a text, a key or a container is written in an encrypted file."""
+        location = location_of(value)
+        if location is None:
+            return False
+        if location.file not in self._is_encrypted:
+            self._is_encrypted[location.file] = is_encrypted_file(Path(location.file))
+        return self._is_encrypted[location.file]
 
 
 class VariableFolder:

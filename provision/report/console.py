@@ -14,7 +14,6 @@ from typing import Protocol, TextIO
 from provision.report.narration import Display, Line, Narrator
 from provision.report.progress import Follower, Progress, UnderWay
 from provision.report.text import seconds
-from provision.runner import private_values
 from provision.runner.events import Event
 from provision.terminal import clean
 
@@ -30,10 +29,7 @@ class Screen(Protocol):
 class Console:
     """Shows the events of a run on a screen. Events may come from several threads."""
 
-    def __init__(
-        self, narrator: Narrator, progress: Progress, screen: Screen, *, names_secrets: bool = False
-    ) -> None:
-        self._names_secrets = names_secrets
+    def __init__(self, narrator: Narrator, progress: Progress, screen: Screen) -> None:
         self._narrator = narrator
         self._progress = progress
         self._screen = screen
@@ -43,20 +39,12 @@ class Console:
         with self._lock:
             self._progress.follow(event)
             lines = list(self._narrator.tell(event))
-            if self._names_secrets and _has_private_value(lines):
-                self._names_secrets = False
-                lines.append(Line(f"[WARNING]: {private_values.NOTICE}", "warning", error=True))
             if lines:
                 self._screen.write(lines)
 
     def close(self) -> None:
         """Restore the terminal."""
         self._screen.close()
-
-
-def _has_private_value(lines: list[Line]) -> bool:
-    text = "\n".join(line.text for line in lines)
-    return bool(text) and any(value in text for value in private_values.known())
 
 
 def make_console(
@@ -89,8 +77,7 @@ def make_console(
         screen = LiveScreen(stream, progress, color=color)
     else:
         screen = PlainScreen(stream, progress, errors=errors, color=color)
-    names_secrets = display is not None and display.names_secrets
-    return Console(Narrator(verbosity, display), progress, screen, names_secrets=names_secrets)
+    return Console(Narrator(verbosity, display), progress, screen)
 
 
 def terminal_abilities(stream: TextIO, color: bool | None) -> tuple[bool, bool]:

@@ -65,7 +65,6 @@ class Display:
         custom_stats: show the data of set_stats.
         deprecations: show deprecation warnings.
         trace: show the runner's internal steps at any verbosity.
-        names_secrets: warn once if the output contains a value from a vault or a prompt.
     """
 
     result_format: str = "json"
@@ -76,7 +75,6 @@ class Display:
     custom_stats: bool = True
     deprecations: bool = True
     trace: bool = False
-    names_secrets: bool = False
 
 
 def heading(text: str) -> Line:

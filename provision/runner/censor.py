@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from provision.runner.events import ALWAYS_SHOWN
+from provision.runner.masking import STATUS_KEYS, hide_values
+from provision.runner.run_secrets import RunSecrets
+from provision.templating.reads import Reads
 
-HIDDEN = "********"
 CENSORED = "the output has been hidden because 'no_log: true' was specified for this result"
-
-_SHOWN_WITH_NO_LOG = ("changed", "failed", "skipped", "unreachable", "attempts", "retries")
-_RESULT_KEYS = frozenset(
-    {*_SHOWN_WITH_NO_LOG, ALWAYS_SHOWN, "censored", "exception", "hint", "location", "msg", "rc"}
-    | {"after", "after_header", "before", "before_header", "diff", "prepared"}
-    | {"ansible_facts", "deprecations", "item", "results", "warnings"}
-    | {"stderr", "stderr_lines", "stdout", "stdout_lines"}
-)
-"""The keys that subscribers read. They stay intact even if a short secret is a part of one."""
 
 
 class Censor:
@@ -29,17 +22,33 @@ class Censor:
         arguments: The arguments of the last module call, shown with ``-vvv``.
         always_shown: The console shows the results even without ``-v``.
         shows_diff: The task runs in diff mode. Some modules return a diff without it.
+        reads: What the task's arguments, loop and templates have read.
     """
 
-    __slots__ = ("_verbosity", "always_shown", "arguments", "no_log", "secrets", "shows_diff")
+    __slots__ = (
+        "_of_run",
+        "_verbosity",
+        "always_shown",
+        "arguments",
+        "no_log",
+        "reads",
+        "secrets",
+        "shows_diff",
+    )
 
-    def __init__(self, verbosity: int) -> None:
+    def __init__(self, verbosity: int, of_run: RunSecrets) -> None:
         self.no_log = False
         self.secrets: list[str] = []
         self.arguments: Mapping[str, Any] = {}
         self.always_shown = False
         self.shows_diff = True
+        self.reads = Reads()
         self._verbosity = verbosity
+        self._of_run = of_run
+
+    def has_read_secret(self) -> bool:
+        """Return whether the task has read a value from a vault, a prompt or a password lookup."""
+        return self._of_run.sources.are_in(self.reads)
 
     def add_secrets(self, secrets: Sequence[str]) -> None:
         self.secrets += [secret for secret in secrets if secret not in self.secrets]
@@ -47,7 +56,7 @@ class Censor:
     def result(self, result: Mapping[str, Any]) -> dict[str, Any]:
         """Return a result without its secrets."""
         if self.no_log:
-            shown = {key: result[key] for key in _SHOWN_WITH_NO_LOG if key in result}
+            shown = {key: result[key] for key in STATUS_KEYS if key in result}
             if result.get("unreachable"):  # the reason comes from the connection, not the task
                 shown["msg"] = result.get("msg", "")
             return {"censored": CENSORED, **shown}
@@ -61,7 +70,7 @@ class Censor:
             result = {**result, "invocation": {"module_args": args}}
         if not self.shows_diff:
             result = _without_diff(result)
-        shown = dict(hide_values(result, self.secrets))
+        shown = dict(self._hide(result))
         if self.always_shown and not result.get("skipped"):  # That was for an earlier item.
             shown[ALWAYS_SHOWN] = True
         return shown
@@ -70,11 +79,14 @@ class Censor:
         """Return the label of a loop's item without secrets."""
         if self.no_log:
             return "(censored due to no_log)"
-        return str(hide_values(label, self.secrets))
+        return str(self._hide(label))
 
     def text(self, text: str) -> str:
         """Return a module's output without secrets. With ``no_log``, output is not published."""
-        return str(hide_values(text, self.secrets))
+        return str(self._hide(text))
+
+    def _hide(self, value: Any) -> Any:
+        return self._of_run.hide_for_task(hide_values(value, self.secrets), self.reads)
 
 
 def _without_diff(result: Mapping[str, Any]) -> dict[str, Any]:
@@ -82,53 +94,3 @@ def _without_diff(result: Mapping[str, Any]) -> dict[str, Any]:
     if isinstance(items := shown.get("results"), list):
         shown["results"] = [_without_diff(i) if isinstance(i, Mapping) else i for i in items]
     return shown
-
-
-def hide_values(value: Any, secrets: Sequence[str]) -> Any:
-    """Return a value with every occurrence of the secrets replaced, at any depth."""
-    if not secrets:
-        return value
-    # Replace the longest first, because a secret can contain another one.
-    longest_first = sorted(set(secrets), key=len, reverse=True)
-    return hide_with(value, lambda text: hide_text(text, longest_first))
-
-
-def hide_text(text: str, secrets: Sequence[str]) -> str:
-    """Return text with the secrets replaced, in their order."""
-    for secret in secrets:
-        if secret in text:
-            text = text.replace(secret, HIDDEN)
-    return text
-
-
-def has_secret(value: Any, hide: Callable[[str], str]) -> bool:
-    """Return whether ``hide_with`` may change a value. One search is faster than many."""
-    texts, pending = [], [value]
-    while pending:
-        part = pending.pop()
-        if isinstance(part, str):
-            texts.append(part)
-        elif isinstance(part, (list, tuple)):
-            pending += part
-        elif isinstance(part, (int, float)):
-            texts.append(str(part))
-        elif part is not None and isinstance(part, Mapping):
-            pending += part.keys()
-            pending += part.values()
-    text = "\0".join(texts)
-    return hide(text) != text
-
-
-def hide_with(value: Any, hide: Callable[[str], str]) -> Any:
-    """Return a value whose texts, keys and numbers have passed through ``hide``."""
-    if isinstance(value, str):
-        return hide(value)
-    if isinstance(value, Mapping):
-        return {
-            key if key in _RESULT_KEYS else hide_with(key, hide): hide_with(inner, hide)
-            for key, inner in value.items()
-        }
-    if isinstance(value, list | tuple):
-        return [hide_with(inner, hide) for inner in value]
-    is_number = isinstance(value, int | float) and not isinstance(value, bool)
-    return HIDDEN if is_number and hide(str(value)) == HIDDEN else value

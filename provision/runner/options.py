@@ -62,13 +62,13 @@ class RunOptions:
             ``{host}``, ``{uid}`` and codes such as ``%Y`` for the template's modification time.
         strict: Treat an unknown tag or a missing file of ``vars_files`` as an error.
         as_ansible: Fail and report changes where Ansible does, without provision's tolerances.
-        hides_vault_diffs: Show no diff that contains a value from a vault.
         remote_tmp: The default of ``ansible_remote_tmp``.
         inject_facts: Also offer facts as variables, such as ``ansible_hostname``.
         rehearsal: Set if the hosts have the names of real ones. ``fetch`` then replaces only these
             files, and lookups replace no stored password.
         config_file: The ansible.cfg that these options follow.
-        hides_secrets: Hide the values of vaults and prompts in all events.
+        hides_secrets: Hide the values of vaults and prompts in all events, and the diffs of tasks
+            that use them.
     """
 
     check: bool = False
@@ -116,12 +116,11 @@ class RunOptions:
     ansible_managed: str = "Ansible managed"
     strict: bool = False
     as_ansible: bool = False
-    hides_vault_diffs: bool = False
     remote_tmp: str | None = None
     inject_facts: bool = True
     rehearsal: FetchedFiles | None = None
     config_file: Path | None = None
-    hides_secrets: bool = False
+    hides_secrets: bool = True
 
     def __post_init__(self) -> None:
         if self.forks < 1:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from provision import grouping
-from provision.errors import EXIT_ABORTED, UsageError
+from provision.errors import EXIT_ABORTED, ProvisionError, UsageError
 from provision.installed_ansible import untested_warning
 from provision.inventory import Inventory
 from provision.playbook.model import Play, Playbook
@@ -93,6 +93,9 @@ def run(
                 f"no task is named '{state.start_at}'",
                 hint="--start-at-task takes a task's name as written, or a wildcard pattern",
             )
+    except ProvisionError as error:
+        error.message, error.hint = state.secrets.hide([error.message, error.hint])
+        raise
     except KeyboardInterrupt:
         aborted = True
         state.canceled.set()

@@ -28,7 +28,6 @@ from provision.runner.run_secrets import RunSecrets
 from provision.runner.variables import magic
 from provision.runner.variables.collected import CollectedVariables
 from provision.runner.variables.layers import Layers
-from provision.runner.vault_diffs import without_vault_diffs
 from provision.templating import Scope, Templar
 from provision.templating.filters.mappings import combine
 from provision.transport.session import Session, Sessions
@@ -70,7 +69,7 @@ class RunState:
         self.sessions = sessions
         for password in filter(None, (options.password, options.become_password)):
             private_values.add_answer(password)
-        self.secrets = RunSecrets(private_values.known if options.hides_secrets else tuple)
+        self.secrets = RunSecrets(hides_private_values=options.hides_secrets)
         self.templar = Templar(
             vault=options.vault,
             lenient=options.allow_broken_conditionals,
@@ -139,8 +138,6 @@ class RunState:
 
     def publish(self, event: Event) -> None:
         """Pass an event to every subscriber, one event at a time."""
-        if self.options.hides_vault_diffs:
-            event = without_vault_diffs(event)
         event = self.secrets.hide_in(event)
         with self._publish_lock:
             for subscriber in self._subscribers:

@@ -18,6 +18,7 @@ from provision.inventory.vault import Vault
 from provision.located import location_of
 from provision.templating.lazy import wrap
 from provision.templating.names import CONTROLLER, names_mentioned, names_used
+from provision.templating.reads import current
 from provision.templating.undefined import error_placeholder
 from provision.templating.values import OMIT
 
@@ -30,6 +31,8 @@ class Secrets(Protocol):
     """The values that a run hides in its output."""
 
     def add(self, secrets: Iterable[str]) -> None: ...
+
+    def hide(self, value: Any) -> Any: ...
 
     def mask(self, text: str, placeholder: str) -> str: ...
 
@@ -130,6 +133,8 @@ class Scope(Mapping[str, Any]):
             TemplateError: the variable cannot be rendered.
         """
         if key in self._final:
+            if (reads := current.reads) is not None:
+                reads.variables.add((self, key))
             return self._final[key]
         value = self.lookup(key)
         if value is missing:
@@ -168,6 +173,8 @@ class Scope(Mapping[str, Any]):
         Returns:
             ``jinja2.utils.missing`` if there is no such variable.
         """
+        if (reads := current.reads) is not None:
+            reads.variables.add((self, key))
         rendered = self._rendered.get(key, _UNKNOWN)
         if rendered is not _UNKNOWN:
             return rendered

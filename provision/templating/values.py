@@ -9,7 +9,7 @@ from provision.located import OPTIONS_PREFIX, LocatedStr, VaultText, is_trusted
 from provision.located import Omit as Omit
 
 USED_PASSWORDS: set[str] = set()
-"""The passwords that lookups have returned and that filters have received. A run can hide them."""
+"""The passwords that lookups have returned and that filters have received. A run hides them."""
 
 
 class FallbackTemplate(LocatedStr):

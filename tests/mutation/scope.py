@@ -33,7 +33,8 @@ SECRETS = (
     "provision/runner/censor.py",
     "provision/runner/run_secrets.py",
     "provision/runner/task/consul_token.py",
-    "provision/runner/vault_diffs.py",
+    "provision/runner/masking.py",
+    "provision/runner/secret_reads.py",
     "provision/testing/changes/evidence.py",
 )
 REHEARSALS = (

@@ -116,6 +116,8 @@ class _Reader:
         for (key, item), text in zip(value.items(), texts, strict=True):
             location = value.key_at.get(key, at)
             name = f"{path}.{key}".lstrip(".")
+            if name == "hide_secrets":  # `init` wrote it into each project. It is the default.
+                continue
             if properties and key not in properties:
                 raise DataError(
                     f"there is no setting '{name}'",

@@ -37,6 +37,7 @@ def run(context: TaskContext) -> Result:
         message = f"Paused for {_duration(args, time.monotonic() - started)}"
     elif sys.stdin.isatty():
         prompt = args["prompt"] or "Press enter to continue, Ctrl+C to interrupt"
+        prompt = context.run.secrets.hide(context.censor.text(prompt))
         if args["echo"]:
             user_input = input(f"{prompt}: ")
         else:

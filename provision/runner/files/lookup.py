@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.errors import Location, TaskFailed, did_you_mean
+from provision.templating.reads import note_secret
 
 _READ_SIZE = 1 << 16
 
@@ -69,6 +70,7 @@ def read(path: Path | str, vault: Any, decrypt: bool, at: Location | None) -> by
                 at=at,
                 hint="use --vault-password-file FILE or --ask-vault-pass",
             )
+        note_secret()
         return bytes(vault.decrypt_file(Path(path), content))
     return content
 

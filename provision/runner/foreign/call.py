@@ -15,7 +15,7 @@ from provision.playbook.foreign import ForeignSpec
 from provision.runner.context import TaskContext
 from provision.runner.foreign.program import Executable, program_of
 from provision.runner.outcome import Result, add_lines
-from provision.runner.run_secrets import spellings
+from provision.runner.private_values import spellings
 
 _TYPE = "__ansible_type"
 _NEW_SECRETS = "_ansible_new_secrets"

@@ -19,8 +19,8 @@ from typing import Any
 from provision.errors import DataError, InventoryError, Location
 from provision.located import LocatedDict
 from provision.playbook.model import Block, Node, Play, Playbook, Role, Settings, Task, walk
-from provision.runner.censor import HIDDEN, hide_values
 from provision.runner.foreign.variable_manager import VariableManager, as_written
+from provision.runner.masking import HIDDEN, hide_values
 from provision.runner.play.cursor import Step
 from provision.runner.state import RunState
 

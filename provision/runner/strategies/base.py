@@ -10,9 +10,9 @@ from typing import Any
 from provision.errors import ProvisionError, TemplateError, did_you_mean
 from provision.playbook.model import Loop, Role, Settings, Task
 from provision.runner.actions import meta
-from provision.runner.censor import HIDDEN, hide_values
 from provision.runner.events import HostFinished, Included, MetaFinished, Status, Tally, TaskStarted
 from provision.runner.keywords import render_bool
+from provision.runner.masking import HIDDEN, hide_values
 from provision.runner.outcome import Outcome, failure, with_exception
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState

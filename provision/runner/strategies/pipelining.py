@@ -52,6 +52,7 @@ from provision.runner.task.preparation import TaskPreparation
 from provision.runner.task.registration import TASK_OBJECT
 from provision.templating import Scope
 from provision.templating.names import CONTROLLER
+from provision.templating.reads import recording
 from provision.transport.session import Reply, Request, chains
 
 
@@ -215,7 +216,9 @@ class Pipeline:
             self._check_reading(step, series)
         if not self._lookahead.is_examined(series.first, step):
             self._lookahead.check_template(context, series.pending)
-        executor.send(context, replace(_request_of(context), chain=series.chain))
+        with recording(executor.preparation.censor.reads):
+            request = _request_of(context)
+        executor.send(context, replace(request, chain=series.chain))
         return executor, context
 
     def _check_reading(self, step: Step, series: _Series) -> None:

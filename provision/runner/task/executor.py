@@ -24,14 +24,14 @@ from provision.playbook.foreign import ForeignSpec
 from provision.runner import outcome as results
 from provision.runner.actions import background, gather_facts
 from provision.runner.actions.registry import ACTIONS, controller_part
-from provision.runner.censor import hide_values
 from provision.runner.context import TaskContext
 from provision.runner.events import ItemFinished, Retrying, Status, Turn
 from provision.runner.keywords import render_bool
+from provision.runner.masking import hide_values
 from provision.runner.outcome import Outcome, Result
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import Arguments, PlayState
-from provision.runner.run_secrets import spellings
+from provision.runner.private_values import spellings
 from provision.runner.task import check_mode, conditions
 from provision.runner.task.arguments import ArgumentsRefused
 from provision.runner.task.loops import Item, combine, items_of
@@ -39,6 +39,7 @@ from provision.runner.task.preparation import TaskPreparation
 from provision.runner.task.registration import Registration
 from provision.runner.variables.collected import update_of
 from provision.templating import Scope
+from provision.templating.reads import recording
 
 DEFAULT_RETRIES = 3
 DEFAULT_DELAY = 5.0
@@ -105,6 +106,7 @@ class TaskExecutor:
             outcome.notify.clear()
         if status in (Status.FAILED, Status.UNREACHABLE):
             outcome.updates.clear()
+        self._note_derived_names()
         self._apply_updates()
         outcome.delegate = self.preparation.delegate.name if self.preparation.delegate else None
         outcome.duration = time.monotonic() - started
@@ -120,6 +122,14 @@ class TaskExecutor:
             result.update(projected)
         if not had_failed and results.status_of(result) is Status.FAILED:
             self._record_effects(result, self._last_scope)
+
+    def _note_derived_names(self) -> None:
+        """Treat the variables that the task sets as secret if it has read a secret."""
+        names = [self.task.register] if self.task.register else list(self.task.projections)
+        if self.task.action == "set_fact":
+            names += [name for update in self.outcome.updates for name in update.facts]
+        if names and self._censor.has_read_secret():
+            self._run.secrets.sources.derived_names.update(names)
 
     def _apply_updates(self) -> None:
         """Set the variables that the task's results contain."""
@@ -148,7 +158,8 @@ class TaskExecutor:
         task = self.task
         assert task.loop is not None
         try:
-            items = items_of(task, self.scope, self._templar)
+            with recording(self._censor.reads):
+                items = items_of(task, self.scope, self._templar)
         except TemplateError:
             self.preparation.read_no_log(self.scope)
             # The task is skipped if a condition is false without the items.
@@ -206,7 +217,8 @@ class TaskExecutor:
     def _label(self, item: Item, scope: Scope, result: Result) -> str:
         """Return the label of an item. An error in it is only a warning, as the item has run."""
         try:
-            label = item.label(self._templar, self._registration.scope_after(result, scope))
+            with recording(self._censor.reads):
+                label = item.label(self._templar, self._registration.scope_after(result, scope))
         except ProvisionError as error:
             label = item.loop.label
             warning = f"loop_control: label: {error.message}"
@@ -299,7 +311,8 @@ class TaskExecutor:
         if not isinstance(context.spec, ForeignSpec):  # its secret arguments are unknown here
             self._censor.arguments = context.args
         try:
-            result = self._call(context)
+            with recording(self._censor.reads):
+                result = self._call(context)
             if context.poll:
                 result = background.wait_for_job(context, result)
             if result.pop(UNSUPPORTED, False):
@@ -318,7 +331,8 @@ class TaskExecutor:
         for witness in self._run.witnesses:
             host = self.preparation.delegate.name if self.preparation.delegate else self.host
             censor = self._censor
-            witness(Turn(host, task, context.args, result, censor.no_log, censor.secrets))
+            secrecy = (censor.no_log, censor.secrets, censor.has_read_secret())
+            witness(Turn(host, task, context.args, result, *secrecy))
         self._collect_variables(result, context)
         if context.check:
             check_mode.note_pending(context, result)

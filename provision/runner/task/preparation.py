@@ -30,6 +30,7 @@ from provision.runner.variables import implied
 from provision.runner.variables.layers import Layers
 from provision.runner.variables.magic import HostVars
 from provision.templating import OMIT, Scope, is_template
+from provision.templating.reads import recording
 
 MAX_TIMEOUT = 100_000_000
 """The maximum ``timeout`` in seconds. Timers cannot be set for much longer."""
@@ -59,7 +60,7 @@ class TaskPreparation:
         self.layers = play.layers(host, step.task, step.extras)
         self.scope = play.scope_of(self.layers, step.task)
         self.task, self.spec = self._resolve_module()
-        self.censor = Censor(play.run.options.verbosity)
+        self.censor = Censor(play.run.options.verbosity, play.run.secrets)
         self.delegate: Delegate | None = None
 
     def _resolve_module(self) -> tuple[Task, Spec]:
@@ -90,7 +91,8 @@ class TaskPreparation:
         task, settings, options = self.task, self.task.settings, self._run.options
         for error in settings.keyword_errors:
             raise TaskFailed(error.message, at=error.at, hint=error.hint)
-        arguments = arguments or prepare_arguments(task, self.spec, scope, self._play)
+        with recording(self.censor.reads):
+            arguments = arguments or prepare_arguments(task, self.spec, scope, self._play)
         args = dict(arguments.validated)
         self.censor.add_secrets(self.spec.secrets(args))
         context = TaskContext(
@@ -147,7 +149,10 @@ class TaskPreparation:
         if self.delegate is not None:
             name, layers, variables = self.delegate
         raw_variables = layers.among(NAMES)
-        return self._run.connections.get(name, self.task.settings, raw_variables, variables, scope)
+        with recording(None):  # A password for the login does not make every task secret.
+            return self._run.connections.get(
+                name, self.task.settings, raw_variables, variables, scope
+            )
 
     def false_condition(self, scope: Scope) -> Any:
         """Return the first condition of ``when`` that is false, or None. Raises TemplateError."""

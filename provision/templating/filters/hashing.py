@@ -10,6 +10,7 @@ from provision.errors import DataError, TemplateError
 from provision.inventory.vault import Vault, is_encrypted
 from provision.located import Ciphertext
 from provision.templating.crypt import hash_password
+from provision.templating.reads import note_secret
 from provision.templating.undefined import Undecryptable, Undefined, takes_undefined
 from provision.templating.values import USED_PASSWORDS
 
@@ -94,6 +95,7 @@ def unvault(vaulted: Any, secret: Any, **_: Any) -> Any:
     if not isinstance(vaulted, str) or not is_encrypted(vaulted):
         return vaulted
     USED_PASSWORDS.add(str(secret))
+    note_secret()
     try:
         return Vault({"default": secret}).decrypt(vaulted)
     except DataError as error:

@@ -18,6 +18,7 @@ from provision.templating.lookups.lists import LISTS
 from provision.templating.lookups.passwords import PASSWORDS, refuse_overwrite
 from provision.templating.lookups.variables import VARIABLES
 from provision.templating.plugins import PLUGINS, how_to_get
+from provision.templating.reads import current
 from provision.templating.scope import Scope
 from provision.templating.template_files import current_scope
 from provision.templating.undefined import Undefined
@@ -88,18 +89,25 @@ def look_up(
     request = Request(short_name, list(terms), lookup_options, scope, errors == "strict")
     try:
         refuse_overwrite(request)
-        return list(function(request))
+        results = list(function(request))
     except (TemplateError, OSError, ValueError, TypeError, LookupError) as error:
         if errors == "ignore":
             return None
         if errors == "warn":
             import logging  # imported here because it takes 3 ms
 
-            logging.getLogger("provision.lookup").warning("the lookup '%s' failed: %s", name, error)
+            secrets = scope.templar.secrets
+            reason = secrets.hide(str(error)) if secrets else error
+            logging.getLogger("provision.lookup").warning(
+                "the lookup '%s' failed: %s", name, reason
+            )
             return None
         if isinstance(error, TemplateError):
             raise
         raise TemplateError(f"The lookup plugin '{name}' failed: {error}") from None
+    if current.reads is not None:
+        current.reads.lookups.append(results)
+    return results
 
 
 @pass_context

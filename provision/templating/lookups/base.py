@@ -10,6 +10,7 @@ from provision.errors import DataError, TemplateError, did_you_mean
 from provision.templating.filters.basics import to_bool
 from provision.templating.filters.lists import flatten
 from provision.templating.lazy import finalize
+from provision.templating.reads import note_secret
 from provision.templating.scope import Scope
 
 
@@ -73,8 +74,10 @@ class Request(NamedTuple):
 
     def read(self, path: Path, encoding: str = "utf-8") -> str:
         """Return the text of a file, decrypted if necessary. Raises TemplateError."""
-        from provision.inventory.variable_files import read_text
+        from provision.inventory.variable_files import is_encrypted_file, read_text
 
+        if self.scope.templar.vault is not None and is_encrypted_file(path):
+            note_secret()
         try:
             return read_text(path, self.scope.templar.vault, encoding)
         except DataError as error:

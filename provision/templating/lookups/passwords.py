@@ -18,6 +18,7 @@ from provision.errors import TemplateError, did_you_mean
 from provision.templating.crypt import hash_password, salt_length
 from provision.templating.lazy import finalize
 from provision.templating.lookups.base import Lookup, Request
+from provision.templating.reads import note_secret
 from provision.templating.values import USED_PASSWORDS
 
 _DEFAULT_CHARS = ("ascii_letters", "digits", ".,:-_")
@@ -101,6 +102,7 @@ def _password(path: Path, options: dict[str, Any], is_rehearsal: bool) -> str:
             path,
         )
     USED_PASSWORDS.add(text)
+    note_secret()
     return hash_password(text, str(encrypt), salt, ident=ident) if encrypt else text
 
 

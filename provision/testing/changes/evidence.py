@@ -9,10 +9,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from provision.runner.censor import HIDDEN
+from provision.runner import private_values
 from provision.runner.events import Turn
-from provision.runner.run_secrets import MIN_LINE_LENGTH, spellings
-from provision.runner.vault_diffs import vault_values
+from provision.runner.masking import HIDDEN, all_text
+from provision.runner.private_values import MIN_LENGTH, spellings
 
 MASKED_ON_CONTAINERS = frozenset(
     (
@@ -37,6 +37,7 @@ _KINDS = {
 _DESCRIPTIONS = ("changed", "failed", "gid", "group", "mode", "owner", "rc", "size", "state", "uid")
 """These keys of arguments and results have no secrets, and their values occur in many files."""
 _WORD = re.compile(r"[^\s'\"=:,;()<>|&]{6,}")
+_PATH = re.compile(r"/[^\s\0'\"=:,;()<>|&]+")
 
 
 @dataclass(slots=True)
@@ -46,13 +47,17 @@ class Secrets:
     Parameters:
         values: must not appear anywhere.
         in_files: must not appear in the lines of files. A file whose path is in one shows no lines.
+        files: the paths of files that tasks with a secret have named. They show no lines.
     """
 
     values: set[str] = field(default_factory=set)
     in_files: set[str] = field(default_factory=set)
+    files: set[str] = field(default_factory=set)
 
     def __or__(self, other: Secrets) -> Secrets:
-        return Secrets(self.values | other.values, self.in_files | other.in_files)
+        return Secrets(
+            self.values | other.values, self.in_files | other.in_files, self.files | other.files
+        )
 
     def within(self, text: str) -> Secrets:
         """Return only the secrets that a text has, so that no others are stored with it."""
@@ -62,7 +67,7 @@ class Secrets:
         def occurring(secrets: set[str]) -> set[str]:
             return {secret for secret in secrets if secret.lower() in lower_text}
 
-        return Secrets(occurring(self.values), occurring(self.in_files))
+        return Secrets(occurring(self.values), occurring(self.in_files), self.files)
 
     def masked(self, text: str) -> str:
         """Return a text without the values, also if a filter has changed their case."""
@@ -95,6 +100,8 @@ class Evidence:
             self._secrets.values.update(_spelled(turn.secrets))
             if turn.no_log:
                 self._add_hidden(turn)
+            if turn.has_read_secret:
+                self._add_derived(turn)
             units = {name for kind, name in _subjects(turn) if kind == "unit"}
             self.masked_units |= units & MASKED_ON_CONTAINERS
             if turn.result.get("changed") and turn.task.at:
@@ -102,7 +109,23 @@ class Evidence:
                 self.tasks |= {(turn.host, kind, name): place for kind, name in _subjects(turn)}
 
     def secrets(self) -> Secrets:
-        return self._secrets | Secrets(vault_values())
+        known = private_values.known()
+        return self._secrets | Secrets({*known.texts, *known.passwords})
+
+    def _add_derived(self, turn: Turn) -> None:
+        """Hide what a task may have made of a secret, such as its hash or its encoding."""
+        arguments = all_text(list(_texts(turn.arguments)))
+        self._secrets.values.update(w for w in private_values.known().words if w in arguments)
+        files = {name for kind, name in _subjects(turn) if kind == "file"}
+        self._secrets.files |= files
+        if files and "creates" not in turn.arguments:
+            return
+        # A command may write anywhere.
+        self._secrets.files.update(map(os.path.normpath, _PATH.findall(arguments)))
+        written = repr([turn.task.args, turn.task.loop])
+        words = {word for text in _texts(turn.arguments) for word in _WORD.findall(text)}
+        derived = {word for word in words if word not in written and not word.isalpha()}
+        self._secrets.in_files |= derived
 
     def _add_hidden(self, turn: Turn) -> None:
         texts = set(_texts([turn.arguments, turn.result]))
@@ -129,7 +152,7 @@ def _subjects(turn: Turn) -> Iterator[tuple[str, str]]:
 
 def _spelled(values: Iterable[str]) -> set[str]:
     texts = {text for value in values for text in spellings(value)}
-    return {text for text in texts if len(text) >= MIN_LINE_LENGTH}
+    return {text for text in texts if len(text) >= MIN_LENGTH}
 
 
 def _texts(value: Any) -> Iterator[str]:

@@ -253,7 +253,8 @@ def _of_file(sides: Sides, path: str) -> Change:
 def _why_withheld(sides: Sides, path: str, files: Sequence[File]) -> str:
     if any(file.is_private for file in files):
         return "and not everybody can read it"
-    if not sides.shows_content or path in sides.secrets.in_files:
+    is_secret = path in sides.secrets.in_files or path in sides.secrets.files
+    if is_secret or not sides.shows_content:
         return "and may be secret"
     return "and is no small text" if any(file.text is None for file in files) else ""
 

@@ -54,15 +54,20 @@ class Record:
         texts = [file.text or "" for m in self.machines.values() for file in m.files.values()]
         text = json.dumps(machines, ensure_ascii=False)
         secrets = self.secrets.within("\n".join([text, *texts]))
-        content = [machines, sorted(secrets.values), sorted(secrets.in_files)]
+        content = [
+            machines,
+            sorted(secrets.values),
+            sorted(secrets.in_files),
+            sorted(secrets.files),
+        ]
         whole_file.write(path, json.dumps(content))
 
     @classmethod
     def read(cls, path: Path) -> Record:
-        machines, values, in_files = json.loads(path.read_bytes())
+        machines, values, in_files, secret_files = json.loads(path.read_bytes())
         return cls(
             {name: _machine(*parts) for name, parts in machines.items()},
-            Secrets(set(values), set(in_files)),
+            Secrets(set(values), set(in_files), set(secret_files)),
         )
 
 

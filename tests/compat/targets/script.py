@@ -32,9 +32,8 @@ _ENVIRONMENT = {
     "ANSIBLE_LIBRARY": "/dev/null",
     "ANSIBLE_PYTHON_INTERPRETER": "/set/ansible_python_interpreter/in/inventory",
     "ANSIBLE_RETRY_FILES_ENABLED": "false",
-    "PROVISION_HIDE_SECRETS": "1",
 }
-"""The variables that `ansible-test integration` sets, and the setting that 2.22 has built in."""
+"""The variables that `ansible-test integration` sets."""
 
 _WITHOUT_ERREXIT = """\
 exec 9>&2; errexit=+e

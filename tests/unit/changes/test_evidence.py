@@ -6,14 +6,17 @@ import re
 from pathlib import Path
 from types import SimpleNamespace
 
-from provision.inventory import load_inventory
+from provision.agent.record.files import File
+from provision.inventory import Vault, load_inventory
 from provision.playbook import load_playbook
 from provision.runner.catalog import catalog
 from provision.runner.events import Turn
 from provision.runner.options import RunOptions
 from provision.runner.run import run
 from provision.testing.changes.evidence import MASKED_ON_CONTAINERS, Evidence
+from provision.testing.changes.file_changes import Sides, compare
 from provision.testing.changes.measurement import hidden_by_containers
+from provision.testing.changes.record import MachineRecord, Record
 from provision.testing.verdict import PlaybookRun
 from tests.unit.runner.local_sessions import LocalSessions
 
@@ -53,8 +56,44 @@ def test_the_values_of_no_log_are_secret_and_each_file_has_its_task(tmp_path, mo
 
 
 def test_the_values_of_vaults_are_secret(monkeypatch):
-    monkeypatch.setattr("provision.runner.vault_diffs.Vault.plaintexts", {b"token: open-sesame"})
+    monkeypatch.setattr("provision.inventory.vault.Vault.plaintexts", {b"token: open-sesame"})
     assert Evidence().secrets().masked("key = open-sesame") == "key = ********"
+
+
+ENCODING = """\
+- hosts: all
+  gather_facts: false
+  vars_files: [vault.yml]
+  tasks:
+    - copy: {content: "{{ token | hash }}", dest: FOLDER/hashed}
+    - shell: echo {{ token }} | base64 > FOLDER/encoded
+    - shell: cd FOLDER && echo {{ token | hash }} > relative
+    - copy: {content: public, dest: FOLDER/public}
+"""
+
+
+def test_no_line_of_a_task_that_has_read_a_vault_is_shown(tmp_path):
+    vault = Vault({"default": "open"})
+    (tmp_path / "vault.yml").write_text(vault.encrypt("token: open-sesame"))
+    (tmp_path / "site.yml").write_text(ENCODING.replace("FOLDER", str(tmp_path)))
+    recorder, evidence = PlaybookRun(), Evidence()
+    recorder.witness = evidence
+    playbooks = [load_playbook(tmp_path / "site.yml", catalog())]
+    inventory, options = load_inventory(["a,"]), RunOptions(vault=vault)
+    run(playbooks, inventory, options, sessions=LocalSessions(), subscribers=[recorder])
+
+    paths = [tmp_path / name for name in ("hashed", "encoded", "relative", "public")]
+    files = {str(p): File("-rw-r--r--", "root:root", p.name, text=p.read_text()) for p in paths}
+    Record({"a": MachineRecord(files)}, evidence.secrets()).write(tmp_path / "record.json")
+    record = Record.read(tmp_path / "record.json")
+    changes = compare(Sides(MachineRecord(), record.machines["a"], secrets=record.secrets))
+    lines = {Path(change.name).name: change.lines for change in changes}
+    assert lines == {
+        "hashed": (),
+        "encoded": (),
+        "relative": ("+ ********",),
+        "public": ("+ public",),
+    }
 
 
 SKIPPING = """\

@@ -1,17 +1,15 @@
-"""The values of vaults and prompts stay out of all output if a setting says so."""
+"""The values of vaults and prompts stay out of all output."""
 
 import getpass
 import json
 import os
 import sys
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
-from provision.cli.ansible_cfg import AnsibleSettings
 from provision.cli.app import run
-from provision.cli.hidden_secrets import hides_secrets
+from provision.cluster.project.project_file import read_project_file
 from provision.inventory.vault import Vault
 
 SECRET = "correct-horse-battery"
@@ -21,7 +19,11 @@ PRINTING = [
     {"fail": {"msg": "{{ key }}"}, "ignore_errors": True},
     {"copy": {"content": "{{ key }}", "dest": "{{ playbook_dir }}/written"}, "diff": True},
 ]
-NOTICE = "contains a value from a vault or a prompt"
+LOCAL = ["-i", "web1,web2", "-c", "local", "--vault-password-file", "password"]
+
+
+def encrypt(file, text):
+    Path(file).write_text(Vault({"default": "open"}).encrypt(text))
 
 
 @pytest.fixture(autouse=True)
@@ -29,7 +31,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("HOME", str(tmp_path))
     Path("password").write_text("open\n")
-    Path("vault.yml").write_text(Vault({"default": "open"}).encrypt(f"key: {SECRET}\n"))
+    encrypt("vault.yml", f"key: {SECRET}\n")
 
 
 @pytest.fixture
@@ -56,8 +58,7 @@ def play(capfd):
         {"token": {"no_log": True, "default": "{{ key }}"}},
     ],
 )
-def test_the_setting_hides_a_no_log_argument_in_later_tasks(play, monkeypatch, options):
-    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
+def test_a_run_hides_a_no_log_argument_in_later_tasks(play, options):
     validation = {"validate_argument_spec": {"argument_spec": options}}
     output = play([validation, *PRINTING], options=["-ekey=an-argument-of-a-role"], vars={})
     assert "the key is ********" in output
@@ -72,8 +73,7 @@ def test_the_setting_hides_a_no_log_argument_in_later_tasks(play, monkeypatch, o
         "'text' | vault(lookup('file', 'stored'))",
     ],
 )
-def test_the_setting_hides_the_passwords_of_lookups_and_filters(play, monkeypatch, use):
-    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
+def test_a_run_hides_the_passwords_of_lookups_and_filters(play, use):
     stored = f"stored-for-{use[1:5]}"
     Path("stored").write_text(f"{stored}\n")
     first = {"set_fact": {"used": f"{{{{ {use} }}}}"}}
@@ -82,42 +82,117 @@ def test_the_setting_hides_the_passwords_of_lookups_and_filters(play, monkeypatc
     assert stored not in output
 
 
-@pytest.mark.parametrize("source", ["environment", "project", "init"])
-def test_the_setting_hides_a_vaults_value_everywhere_but_in_files(play, monkeypatch, source):
-    if source == "environment":
-        monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
-    elif source == "project":
-        Path("provision.yaml").write_text("hide_secrets: true")
-    else:
-        assert run(["init", "shop"]) == 0
+@pytest.mark.parametrize("project_file", ["", "hide_secrets: true", "hide_secrets: false"])
+def test_a_vaults_value_is_hidden_everywhere_but_in_files(play, project_file):
+    Path("provision.yaml").write_text(project_file)
     output = play(options=["-vvv"])
     assert "the key is ********" in output
     assert SECRET not in output
-    assert NOTICE not in output
     assert Path("written").read_text() == SECRET
-
-
-def test_without_the_setting_the_value_is_printed_with_one_warning(play):
-    output = play()
-    assert f"the key is {SECRET}" in output
-    assert output.count(NOTICE) == 1
-
-
-def test_a_value_that_is_only_used_gets_no_warning(play):
-    assert NOTICE not in play([{"set_fact": {"other": "{{ key }}"}}])
+    assert read_project_file(Path()).exists
 
 
 def test_a_script_can_print_the_value_on_purpose(play, monkeypatch):
-    Path("provision.yaml").write_text("hide_secrets: true")
     monkeypatch.setenv("PROVISION_HIDE_SECRETS", "0")
-    output = play()
-    assert f"the key is {SECRET}" in output
-    assert NOTICE not in output
+    assert f"the key is {SECRET}" in play()
+
+
+@pytest.mark.parametrize("setting", ["0", "1"])
+def test_the_setting_does_not_change_what_a_playbook_computes(play, monkeypatch, setting):
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", setting)
+    content = "{{ echo.stdout }} {{ key | mask_secrets }}"
+    play(
+        [
+            {"command": "echo {{ key }}", "register": "echo"},
+            {"copy": {"content": content, "dest": "{{ playbook_dir }}/written"}},
+        ]
+    )
+    assert Path("written").read_text() == f"{SECRET} $REDACTED$"
+
+
+def test_ordinary_values_of_a_vault_do_not_garble_other_output(play):
+    encrypt("vault.yml", "tls: 'yes'\nport: 80\nname: app\nuser: root\nusers:\n  - 'true'\n")
+    message = "yes, app runs as root on port 80; users: true"
+    assert play([{"name": message, "debug": {"msg": message}}]).count(f'"msg": "{message}"') == 2
+
+
+def test_an_ordinary_word_is_hidden_where_a_task_reads_it(play):
+    encrypt("vault.yml", "login: walrus\nnumber: 4711\nurl: https://walrus:tusk@example.org\n")
+    tasks = [
+        {"name": "add {{ login }}", "debug": {"msg": "{{ login }} {{ number }} {{ url }} 147110"}},
+        {"command": "echo {{ item }}", "loop": ["{{ login }}"], "register": "echo"},
+        {"debug": {"var": "echo"}},
+    ]
+    output = play(tasks, options=["-v"])
+    assert '"msg": "******** ******** ******** 147110"' in output
+    assert "walrus" not in output
+
+
+def test_a_password_that_is_a_word_is_hidden_as_a_whole_word(play):
+    encrypt("vault.yml", "db_password: admin\n")
+    task = {"name": "add an admin", "debug": {"msg": {"admin": "admin -padmin administrator"}}}
+    output = play([task])
+    assert "TASK [add an admin]" in output
+    assert '"admin": "******** -p******** administrator"' in output
+
+
+@pytest.mark.parametrize(
+    ("value", "expression"),
+    [
+        ("it's 100% s3cret", "key | quote"),
+        ("it's 100% s3cret", "key | urlencode"),
+        ("s3cret", "key | b64encode"),
+        ("db://app:s3cret@{{ inventory_hostname }}", "key"),
+        ("USER=app\nPASSWORD=s3cret\n", "key.split('=')[-1]"),
+    ],
+)
+def test_common_forms_of_a_value_are_hidden(play, value, expression):
+    encrypt("vault.yml", json.dumps({"key": value}))
+    output = play([{"debug": {"msg": f"<{{{{ {expression} }}}}>"}}])
+    assert "********" in output.partition('"msg": "<')[2].partition(">")[0]
+    assert "s3cret" not in output
+
+
+@pytest.mark.parametrize("options", [[], ["--list-tasks"]])
+def test_the_title_of_a_play_and_an_error_that_ends_the_run_hide_the_value(capfd, options):
+    tasks = [{"debug": {}}]
+    first_play = {"name": "as {{ key }}", "hosts": "all", "gather_facts": False, "tasks": tasks}
+    second_play = {"hosts": "all", "serial": "{{ key }}", "tasks": tasks}
+    Path("site.yml").write_text(json.dumps([first_play, *([] if options else [second_play])]))
+    run(["play", "site.yml", *LOCAL, "-e", "@vault.yml", *options])
+    output, errors = capfd.readouterr()
+    assert "as ********" in output
+    assert options or "********" in errors
+    assert SECRET not in output + errors
+
+
+def test_run_hides_the_value(capfd):
+    arguments = ["-e", "@vault.yml", "-e", "ansible_connection=local", "-a", "echo is {{ key }}"]
+    assert run(["run", "all", "-i", "web1,", "--vault-password-file=password", *arguments]) == 0
+    assert "is ********" in capfd.readouterr().out
+
+
+@pytest.mark.parametrize(
+    "command", ["explain web1 db", "explain web1 db --json", "inventory", "inventory --host web1"]
+)
+def test_commands_that_print_variables_hide_those_of_a_vault(capfd, monkeypatch, command):
+    Path("ansible.cfg").write_text("[defaults]\nvault_password_file = password\n")
+    Path("group_vars").mkdir()
+    encrypt("group_vars/all.yml", f"db: {{port: 81, keys: [{SECRET}]}}\npin: 82\n")
+    Path("hosts.ini").write_text("web1 pin=1 plain=83")
+    assert run([*command.split(), "-i", "hosts.ini"]) == 0
+    output, errors = capfd.readouterr()
+    assert '"port": "********"' in output
+    assert SECRET not in output
+    is_inventory = command.startswith("inventory")
+    assert ('"plain": 83' in output, "PROVISION_HIDE_SECRETS=0" in errors) == (is_inventory,) * 2
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "0")
+    assert run([*command.split(), "-i", "hosts.ini"]) == 0
+    assert SECRET in capfd.readouterr().out
 
 
 @pytest.mark.parametrize("prompt", ["vars_prompt", "pause"])
 def test_a_private_answer_is_hidden(play, monkeypatch, prompt):
-    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
     monkeypatch.setattr(getpass, "getpass", lambda question: SECRET)
     if prompt == "vars_prompt":
@@ -130,7 +205,6 @@ def test_a_private_answer_is_hidden(play, monkeypatch, prompt):
 
 
 def test_the_default_of_a_private_prompt_is_hidden(play, monkeypatch):
-    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "1")
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
     monkeypatch.setattr(getpass, "getpass", lambda question: "")
     output = play(PRINTING[:1], vars_prompt=[{"name": "key", "default": "the-default-key"}])
@@ -140,20 +214,6 @@ def test_the_default_of_a_private_prompt_is_hidden(play, monkeypatch):
 def test_a_skipped_item_of_debug_shows_only_its_label(play):
     task = {"debug": None, "loop": "{{ [1, key] }}", "when": "item == 1"}
     assert SECRET not in play([{**task, "loop_control": {"label": "user"}}])
-
-
-def test_a_rehearsal_hides_them_unless_told_otherwise():
-    rehearsed, real = SimpleNamespace(rehearsal=object()), SimpleNamespace(rehearsal=None)
-    assert hides_secrets(AnsibleSettings(), rehearsed)
-    assert not hides_secrets(AnsibleSettings(), real)
-    assert not hides_secrets(AnsibleSettings(hides_secrets=False), rehearsed)
-
-
-@pytest.mark.parametrize("kind", ["github", "gitlab", "jenkins"])
-def test_the_jobs_that_init_writes_hide_them(kind):
-    assert run(["init", "shop", "--with", kind]) == 0
-    files = [path for path in Path().rglob("*") if path.is_file() and "state" not in path.parts]
-    assert any("PROVISION_HIDE_SECRETS" in path.read_text() for path in files)
 
 
 @pytest.fixture

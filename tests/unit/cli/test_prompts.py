@@ -32,11 +32,11 @@ def test_the_vault_password_is_prompted_for_and_not_echoed(tmp_path: Path) -> No
     (tmp_path / "secret.yml").write_text(Vault({"default": "typed"}).encrypt("word: opened\n"))
     (tmp_path / "site.yml").write_text(
         "- hosts: a\n  gather_facts: false\n  vars_files: [secret.yml]\n"
-        '  tasks: [{debug: {msg: "{{ word }}"}}]\n'
+        '  tasks: [{debug: {msg: "is {{ word }}"}}]\n'
     )
     output = at_a_terminal(tmp_path, "--ask-vault-pass", answers=["typed"])
     assert "Vault password:" in output
-    assert "opened" in output
+    assert "is ********" in output
     assert "typed" not in output
 
 

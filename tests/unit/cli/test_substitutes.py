@@ -123,6 +123,7 @@ def test_substitutes_win_over_a_password_unless_they_are_off(rehearsal, monkeypa
 def test_real_hosts_get_no_substitutes_while_a_rehearsal_is_selected(rehearsal, monkeypatch):
     rehearsal.run("use lab")
     monkeypatch.delenv("PROVISION_CLUSTER")
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "0")
     play = "play site.yml -i hosts.ini -c local"
     assert "no vault password" in rehearsal.run(play, 4)
     assert "<real>" in rehearsal.run(f"{play} --vault-password-file password")
@@ -132,6 +133,7 @@ def test_real_hosts_get_no_substitutes_while_a_rehearsal_is_selected(rehearsal, 
 
 def test_other_clusters_get_no_substitutes(project, monkeypatch):
     monkeypatch.setenv("PROVISION_SUBSTITUTES", FILE)
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "0")
     assert "no vault password" in project.run(f"{UP} --create", 4)
     project.run(f"{UP} --create --vault-password-file password")
     assert "<real>" in project.run("play site.yml --vault-password-file password")

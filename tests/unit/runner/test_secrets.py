@@ -15,9 +15,11 @@ from hypothesis import strategies as st
 from provision import report
 from provision.report.console import make_console
 from provision.report.json_reports import as_object
-from provision.runner.censor import HIDDEN, Censor, has_secret, hide_values, hide_with
+from provision.runner.censor import Censor
 from provision.runner.events import Event, HostFinished, ItemFinished, RunFinished, Subscriber
-from provision.runner.run_secrets import RunSecrets, spellings
+from provision.runner.masking import HIDDEN, all_text, hide_values, hide_with
+from provision.runner.private_values import spellings
+from provision.runner.run_secrets import RunSecrets
 from tests import forked
 from tests.unit.report.support import Terminal
 from tests.unit.runner.harness import Project, Recorded
@@ -232,14 +234,14 @@ def test_an_error_in_the_arguments_does_not_quote_a_secret(tmp_path, mistake, op
 
 
 def test_no_log_shows_the_status_and_only_the_reason_why_a_host_is_unreachable() -> None:
-    censor = Censor(3)
+    censor = Censor(3, RunSecrets())
     censor.no_log = True
     assert censor.result({"failed": True, "msg": "secret"}).keys() == {"censored", "failed"}
     assert censor.result({"unreachable": True, "msg": "timed out"})["msg"] == "timed out"
 
 
 def test_the_arguments_of_a_module_are_shown_without_a_files_content() -> None:
-    censor = Censor(3)
+    censor = Censor(3, RunSecrets())
     censor.arguments = {"content": "secret", "dest": "/f"}
     assert censor.result({}) == {"invocation": {"module_args": {"dest": "/f"}}}
     for result in ({"skipped": True}, {"unreachable": True}):
@@ -247,7 +249,10 @@ def test_the_arguments_of_a_module_are_shown_without_a_files_content() -> None:
 
 
 def test_a_diff_is_shown_only_in_diff_mode_also_in_a_loop() -> None:
-    censor, result = Censor(0), {"diff": "secret", "results": [{"diff": "secret", "rc": 0}]}
+    censor, result = (
+        Censor(0, RunSecrets()),
+        {"diff": "secret", "results": [{"diff": "secret", "rc": 0}]},
+    )
     assert censor.result(result) == result
     censor.shows_diff = False
     assert censor.result(result) == {"results": [{"rc": 0}]}
@@ -280,7 +285,7 @@ def test_the_scan_finds_every_secret_that_would_be_hidden(value: Any) -> None:
     def hide(text: str) -> str:
         return text.replace("12", HIDDEN)
 
-    if hide_with(value, hide) != hide_with(value, str):
-        assert has_secret(value, hide)
+    if hide_with(value, hide, hide) != hide_with(value, str, str):
+        assert "12" in all_text(value)
     if "12" not in repr(value):
-        assert not has_secret(value, hide)
+        assert "12" not in all_text(value)

@@ -1,44 +1,90 @@
-"""With PROVISION_HIDE_VAULT_DIFFS, no output or report has a diff with a value from a vault."""
+"""No output or report has the diff of a task that has read a secret."""
 
 import json
-import os
 import textwrap
+from pathlib import Path
 
 import pytest
 
+from provision.cli.app import run
 from provision.inventory.vault import Vault
-from provision.runner.vault_diffs import NOTICE
-from tests import forked
+from provision.runner.run_secrets import WITHHELD_DIFF
 
-TASKS = [
-    {"copy": {"dest": "inline", "content": "user=shop\npassword={{ inline }}\n"}},
-    {"copy": {"dest": "{{ item }}", "content": "password={{ database.key }}\n"}, "loop": ["file"]},
-    {"copy": {"dest": "whole", "src": "encrypted"}},
-    {"copy": {"dest": "plain", "content": "greeting=hello\n"}},
-]
+VAULT = Vault({"default": "words"})
+HASHED = "{{ database.key | hash }}"
 
 
-@pytest.mark.parametrize("hides", [True, False])
-def test_neither_the_new_nor_the_old_secret_is_shown(tmp_path, hides):
-    vault = Vault({"default": "words"})
-    inline = textwrap.indent(vault.encrypt("hidden-1"), "  ")
-    play = {"hosts": "all", "gather_facts": False, "vars_files": ["a.yml", "b.yml"], "tasks": TASKS}
+def copy(content, **keywords):
+    return {"copy": {"dest": "settings", "content": content}, **keywords}
+
+
+@pytest.fixture
+def play(tmp_path, monkeypatch, capfd):
+    """Return a function that plays tasks with --diff, and returns the output and the reports."""
+    monkeypatch.chdir(tmp_path)
     files = {
         "password": "words",
-        "a.yml": f"inline: !vault |\n{inline}",
-        "b.yml": vault.encrypt("database: {key: hidden-2}"),
-        "encrypted": vault.encrypt("first line\nhidden-3\n"),
-        "inline": "password=hidden-old\n",
-        "site.yml": json.dumps([play]),
+        "a.yml": "inline: !vault |\n" + textwrap.indent(VAULT.encrypt("new-1"), "  "),
+        "b.yml": VAULT.encrypt("database: {key: new-2}\npin: abc"),
+        "encrypted": VAULT.encrypt("a\nb\n"),
+        "outer.j2": "{% include 'inner.j2' %}",
+        "inner.j2": "{{ lookup('vars', 'hashed') }}",
+        "settings": "password=previous-secret\n",
     }
     for name, text in files.items():
-        (tmp_path / name).write_text(text)
-    command = "play site.yml -i one, -c local --check --diff -v --vault-password-file password"
-    reports = ["--html", "report.html", "--json", "report.json", "--junit", "report.xml"]
-    environment = os.environ | {"PROVISION_HIDE_VAULT_DIFFS": str(int(hides))}
-    result = forked.run([*command.split(), *reports], cwd=tmp_path, env=environment, timeout=120)
-    assert result.returncode == 0, result.stdout + result.stderr
-    assert "+greeting=hello" in result.stdout
-    shown = result.stdout + "".join(path.read_text() for path in tmp_path.glob("report.*"))
-    assert ("hidden-" in shown) != hides
-    assert (NOTICE in result.stdout) == hides
+        Path(name).write_text(text)
+
+    def play(tasks, **variables):
+        keywords = {"vars_files": ["a.yml", "b.yml"], "vars": {"hashed": HASHED, **variables}}
+        first_play = {"hosts": "all", "gather_facts": False, "tasks": tasks, **keywords}
+        Path("site.yml").write_text(json.dumps([first_play]))
+        command = "play site.yml -i one, -c local --check --diff -v --vault-password-file password"
+        reports = ["--html", "report.html", "--json", "report.json", "--junit", "report.xml"]
+        assert run([*command.split(), *reports]) == 0
+        return "".join([*capfd.readouterr(), *(Path(file).read_text() for file in reports[1::2])])
+
+    return play
+
+
+TASKS = {
+    "inline": [copy("password={{ inline }}")],
+    "hashed": [copy(HASHED)],
+    "short": [copy("{{ pin }}")],
+    "variable": [{"debug": {"var": "hashed"}}, copy("{{ hashed }}")],
+    "loop": [copy("{{ item }}", loop=[HASHED])],
+    "fact": [{"set_fact": {"fact": HASHED}}, copy("{{ hostvars.one.fact }}")],
+    "result": [{"debug": {"msg": HASHED}, "register": "made"}, copy("{{ made.msg }}")],
+    "registered diff": [
+        copy(HASHED, register="written"),
+        {"debug": {"var": "written"}},
+        {"ping": {}, "loop": ["{{ written }}"]},
+    ],
+    "template": [{"ping": {}}, {"template": {"dest": "settings", "src": "outer.j2"}}],
+    "file": [{"copy": {"dest": "settings", "src": "encrypted"}}],
+    "file lookup": [copy("{{ lookup('file', 'encrypted') | hash }}")],
+    "password lookup": [copy("{{ lookup('password', 'stored', encrypt='md5_crypt') }}")],
+    "line": [{"lineinfile": {"path": "settings", "regexp": "^password", "line": HASHED}}],
+}
+
+
+@pytest.mark.parametrize("name", TASKS)
+def test_the_previous_secret_is_not_shown(play, name):
+    output = play(TASKS[name])
+    assert WITHHELD_DIFF in output
+    assert "previous-secret" not in output
+
+
+def test_the_diff_can_be_shown_on_purpose(play, monkeypatch):
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "0")
+    assert "-password=previous-secret\n+password=new-1" in play(TASKS["inline"])
+
+
+def test_other_diffs_are_shown_although_the_login_and_a_condition_read_the_vault(play):
+    tasks = [
+        {"debug": {"var": "hashed"}},
+        copy("greeting={{ greeting }}\n", when="pin is defined"),
+        {"file": {"path": "{{ pin }}", "state": "directory"}},
+    ]
+    output = play(tasks, greeting="hello", ansible_user="{{ database.key }}")
+    assert "+greeting=hello" in output
+    assert WITHHELD_DIFF not in output

@@ -126,7 +126,8 @@ def test_no_format_has_a_secret_of_either_revision(repository, tmp_path):
         vault = Vault({"default": "open"}).encrypt(f"token: {word}-vault-secret")
         repository.write({"password": "open", "group_vars/all.yml": vault})
         repository.tasks(
-            copy("/etc/app.conf", f"token = {{{{ token }}}}\nworkers = {len(word)}\n"),
+            copy("/etc/app.conf", "token = {{ token | reverse }}\n"),
+            copy("/etc/workers.conf", f"workers = {len(word)}\n"),
             copy("/etc/quiet.conf", f"{word}-quiet-secret", no_log=True),
             {"shell": f"echo {word}-shell-secret > /etc/shell.conf", "no_log": True},
             {"command": f"echo {word} registered secret", "register": "answer", "no_log": True},
@@ -141,9 +142,10 @@ def test_no_format_has_a_secret_of_either_revision(repository, tmp_path):
     reports = [*(repository.folder / "reports").iterdir(), tmp_path / "summary.md"]
     for text in (output, *(report.read_text() for report in reports)):
         assert "-secret" not in text and "registered secret" not in text
+        assert "terces-" not in text
     assert "+ workers = 6" in output
     assert "provision rehearse site.yml" in (repository.folder / "reports/test.html").read_text()
-    assert len(repository.changes()) == 5
+    assert len(repository.changes()) == 6
 
 
 def test_the_swarms_services_and_labels_and_consuls_keys_are_measured(repository):

@@ -160,7 +160,10 @@ def test_a_rehearsal_replaces_the_files_of_earlier_rehearsals(project, rehearsal
         project.up(machines=str(project.folder / "production/hosts.ini"))
 
 
-def test_a_rehearsal_uses_a_stored_password_and_names_one_that_it_generates(project, play, caplog):
+def test_a_rehearsal_uses_a_stored_password_and_names_one_that_it_generates(
+    project, play, caplog, monkeypatch
+):
+    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "0")
     task = "{debug: {msg: \"<{{ lookup('password', 'passwords/alpha') }}>\"}}"
     output = play([task], hosts="alpha")
     assert f"<{Path('passwords/alpha').read_text().strip()}>" in output
