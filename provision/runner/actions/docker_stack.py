@@ -8,13 +8,16 @@ from __future__ import annotations
 
 import base64
 import posixpath
+from collections.abc import Mapping
 from typing import Any
 
 from provision.agent.docker.connection import CONNECTION
 from provision.agent.modules.docker_stack import RETURNS, SHARED_PARAMS
 from provision.agent.modules.docker_stack import SPEC as MODULE
 from provision.agent.spec import Param, Spec
-from provision.compose import Source, load_stack
+from provision.compose import Source, Stack, load_stack
+from provision.compose.objections import Update
+from provision.compose.review import asks_for_all_settings, review
 from provision.compose.sources import in_first_folder
 from provision.errors import DataError, Location, ProvisionError, TaskFailed
 from provision.runner.context import Action, TaskContext
@@ -51,10 +54,29 @@ def run(context: TaskContext) -> Result:
         if data:
             context.censor.add_secrets([base64.b64decode(data).decode("utf-8", "replace")])
     context.censor.add_secrets(stack.confidential.values())
+    if stack.objections or stack.confinements:
+        preview = context.call("docker_stack", {**args, **stack.data()}, check=True)
+        if preview.get("failed"):
+            return stack.confidential.hide_result(preview)
+        stack = _reviewed(stack, preview.get("stack_spec_diff", {}))
     result = stack.confidential.hide_result(context.call("docker_stack", {**args, **stack.data()}))
     if stack.warnings:
         result["warnings"] = [*result.get("warnings", ()), *stack.warnings]
     return result
+
+
+def _reviewed(stack: Stack, differences: Mapping[str, Any]) -> Stack:
+    """Return the stack with its confinements. Raises TaskFailed if it would do harm."""
+    updates = {}
+    for spec in stack.services:
+        name = spec["Name"]
+        changes = differences.get(name, {})
+        is_requested = name in stack.confinements and asks_for_all_settings(stack, name)
+        updates[name] = Update(spec, None if "exists" in changes else changes, is_requested)
+    try:
+        return review(stack, updates, stack.warnings.append)
+    except DataError as error:
+        raise TaskFailed(error.message, at=error.at, hint=error.hint) from None
 
 
 class _NodeFiles:
