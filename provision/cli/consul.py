@@ -14,6 +14,7 @@ from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import consent, gated, open_cluster, open_target
 from provision.cli.output import table
+from provision.cli.repository import file_password_option, vault_to_read, vault_to_write
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -175,30 +176,33 @@ def ui(ctx: click.Context, /, node: str | None, port: int | None, management: bo
 
 
 @command.command("backup")
+@file_password_option
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @common_options
 @click.pass_context
-def backup(ctx: click.Context, /, file: Path) -> None:
+def backup(ctx: click.Context, /, file: Path, password_file: str | None) -> None:
     """Save a snapshot of Consul's state to a file.
 
-    The snapshot contains the key/value store, the catalog, ACLs, and sessions. Only you can read
-    FILE, because it contains tokens.
+    The snapshot contains the key/value store, the catalog, ACLs, and sessions. FILE is encrypted
+    in the format of Ansible Vault, because it contains tokens.
     """
     from provision.cluster.consul.backup import save
 
     cluster = open_cluster(ctx)
     cluster.require_consul()
-    click.echo(save(cluster, file).strip())
-    click.echo(f"saved a snapshot of cluster {cluster.name} to {file}")
+    vault = vault_to_write("--password-file", password_file)
+    click.echo(save(cluster, file, vault=vault).strip())
+    click.echo(f"saved a snapshot of cluster {cluster.name} to {file}, encrypted")
 
 
 @command.command("restore")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@file_password_option
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @common_options
 @click.pass_context
 @gated
-def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
+def restore(ctx: click.Context, /, file: Path, yes: bool, password_file: str | None) -> None:
     """Replace Consul's state with a snapshot.
 
     The command shows when and where the snapshot was taken, and saves the current state in the
@@ -207,8 +211,9 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     """
     from provision.cluster.commands import consul
 
+    vault = vault_to_read(file, "--password-file", password_file)
     with open_target(ctx) as target:
-        consul.restore(target, file, consent(yes=yes))
+        consul.restore(target, file, consent(yes=yes), vault)
     click.echo(f"restored {file} to cluster {target.name}")
 
 

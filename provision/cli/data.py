@@ -61,7 +61,7 @@ _BACKUP_HEADINGS = {
 @click.option(
     "--init",
     is_flag=True,
-    help="Start a new, empty repository if the disk with the earlier backups is not mounted. "
+    help="Start a new, empty repository where the one with the earlier backups has vanished. "
     "Without this option, the backup fails in that case.",
 )
 @common_options
@@ -89,9 +89,9 @@ def backup(
       provision cluster backup -r /mnt/backups --password-file ~/shop.password
       provision cluster backup --keep-daily 7 --keep-weekly 4
 
-    A backup contains the cluster's state and secrets, Consul's data, the swarm's state, the volumes
-    and folders of your services, and the images that no public registry has. --check also says why
-    a mount or an image is left out.
+    A backup contains the cluster's state and secrets, Consul's data, the swarm's state, the nodes'
+    volumes, the folders that containers mount, and the images that no public registry has. It fails
+    if it lacks data that a container writes. --check says why a mount or an image is left out.
 
     No service restarts. The command copies a service's files while the service runs. It then pauses
     the service, and copies the files that have changed meanwhile.
@@ -202,8 +202,13 @@ def backups(
     "--timeout",
     type=click.FloatRange(min=0),
     metavar="SECONDS",
-    help="Fail if the services do not run this long after a rebuild. [default: wait 300 s, and "
-    "only warn of those that are still starting]",
+    help="Fail if the services do not run this long after a rebuild. [default: 300]",
+)
+@click.option(
+    "--start-services",
+    is_flag=True,
+    help="Start the services in a cluster with another name, too. They have the original's "
+    "secrets, and reach the same servers.",
 )
 @click.option("--driver", metavar="NAME", help="Driver of the new machines. [default: as before]")
 @extra_vars_option
@@ -223,6 +228,7 @@ def restore(
     node: str | None,
     origin: str | None,
     timeout: float | None,
+    start_services: bool,
     driver: str | None,
     extra_vars: tuple[str, ...],
     yes: bool,
@@ -234,6 +240,9 @@ def restore(
     up` does. It refuses machines that are in a swarm. If it is interrupted, run it again. It
     fails if a service that ran at the time of the backup does not start.
 
+    A cluster with another name than in the backup is a copy. It gets the data and a new swarm
+    without services, unless you add --start-services.
+
     With --service or --volume, the cluster keeps running, and only the services with that data
     restart. Their present files are renamed, not deleted.
     """
@@ -243,9 +252,9 @@ def restore(
     from provision.machines.store import ClusterStore
 
     options, is_partial = settings(ctx), service is not None or volume is not None
-    if is_partial and (servers or driver or extra_vars):
+    if is_partial and (servers or driver or extra_vars or start_services):
         raise UsageError(
-            "SERVER, --driver and -e apply only to a rebuild",
+            "SERVER, --driver, -e and --start-services apply only to a rebuild",
             hint="use --node to choose where the data goes",
         )
     if (node or origin) and not is_partial:
@@ -276,7 +285,8 @@ def restore(
             if servers
             else (),
             driver=driver,
-            timeout=timeout,
+            timeout=rebuilding.START_TIMEOUT if timeout is None else timeout,
+            start_services=start_services,
             consent=consent(yes=yes),
             output=output,
         )

@@ -1,10 +1,9 @@
-"""The options that name a repository of backups and its password."""
+"""The options that name a repository of backups, and the passwords of all backups."""
 
 from __future__ import annotations
 
 import os
 import sys
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,10 +12,11 @@ import click
 
 from provision.cli.context import settings
 from provision.cli.vault_passwords import password_from
-from provision.errors import UsageError
+from provision.errors import DataError, UsageError
 
 if TYPE_CHECKING:
     from provision.data.restic import Repository
+    from provision.inventory.vault import Vault
 
 repository_option = click.option(
     "-r",
@@ -31,58 +31,24 @@ password_option = click.option(
     help="File with the password of the backups, or a script that prints it. [default: ask, or use "
     "$RESTIC_PASSWORD or $PROVISION_PASSPHRASE]",
 )
+file_password_option = click.option(
+    "--password-file",
+    metavar="FILE",
+    help="File with the password of the backup, or a script that prints it. [default: ask, or use "
+    "$PROVISION_PASSPHRASE]",
+)
 
 
 def open_repository(
     ctx: click.Context, named: str | None, file: str | None, *, creates: bool = False
 ) -> Repository:
     """Return the repository that the options name, and ask for its password if necessary."""
-    from provision.data.restic import Repository, location, only_place
+    from provision.data.restic import Repository, location
     from provision.machines.store import ClusterStore
 
-    store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
-    is_named = named or os.environ.get("RESTIC_REPOSITORY")
-    is_in_file = not is_named and os.environ.get("RESTIC_REPOSITORY_FILE")
-    # 0.5.0 ignored this variable, so it may be meant for another use of restic.
-    earlier = only_place(store) if is_in_file else None
-    try:
-        place, problem = location(store, named), ""
-    except UsageError as error:
-        if not earlier:
-            raise
-        place, problem = location(store, earlier), error.message
+    place = location(ClusterStore(settings(ctx).workspace, settings(ctx).cluster), named)
     password = _password(place, file, creates=creates)
-    repository = Repository(place, password, partial(click.echo, err=True))
-    if earlier and not problem:
-        problem = _obstacle(ctx, repository, earlier, creates=creates)
-    if earlier and problem:
-        settings(ctx).warn(f"using {earlier}, and not $RESTIC_REPOSITORY_FILE: {problem}")
-        return replace(repository, location=earlier)
-    return repository
-
-
-def _obstacle(ctx: click.Context, repository: Repository, earlier: str, *, creates: bool) -> str:
-    """Return why a repository cannot take the place of the one with the earlier backups, or ""."""
-    from provision.data.contents import entries
-    from provision.data.restic import NoRepository, RepositoryError, is_same_place
-
-    if is_same_place(str(repository), earlier):
-        return ""
-    cluster = settings(ctx).cluster
-    try:
-        has_backups = any(entry.cluster == cluster for entry in entries(repository))
-    except NoRepository:
-        has_backups = False
-    except (UsageError, RepositoryError) as error:  # The credentials are for the earlier place.
-        return error.message
-    if has_backups:
-        return ""
-    if not creates:
-        return f"{repository} has no backup of cluster {cluster}"
-    settings(ctx).warn(
-        f"$RESTIC_REPOSITORY_FILE selects {repository}, but the earlier backups are in {earlier}"
-    )
-    return ""
+    return Repository(place, password, partial(click.echo, err=True))
 
 
 def _password(place: str, file: str | None, *, creates: bool) -> str | None:
@@ -106,3 +72,59 @@ def _password(place: str, file: str | None, *, creates: bool) -> str | None:
             "Password of the backups", hide_input=True, confirmation_prompt=twice, err=True
         )
     )
+
+
+def vault_to_write(option: str, file: str | None = None) -> Vault:
+    """Return the vault that encrypts a backup's file.
+
+    Parameters:
+        option, file: the command's option for a password file, and its value.
+
+    Raises:
+        UsageError: there is no password, and standard input is not a terminal.
+    """
+    if vault := _file_vault(file, confirm=True):
+        return vault
+    raise UsageError(
+        "the backup needs a password, because it contains secrets, and standard input is not a "
+        "terminal",
+        hint=f"use {option} FILE, or set $PROVISION_PASSPHRASE",
+    )
+
+
+def vault_to_read(backup: Path, option: str, file: str | None = None) -> Vault | None:
+    """Return the vault that decrypts a backup's file, or None if that is not encrypted.
+
+    Raises:
+        DataError: there is no password, and standard input is not a terminal.
+    """
+    from provision.inventory.vault import is_encrypted
+
+    try:
+        with backup.open("rb") as stream:
+            needs_password = is_encrypted(stream.read(64))
+    except OSError:  # The command that reads it reports that.
+        return None
+    if not needs_password:
+        return None
+    if vault := _file_vault(file, confirm=False):
+        return vault
+    raise DataError(
+        f"{backup} is encrypted, and no vault password was given",
+        hint=f"use {option} FILE, or set $PROVISION_PASSPHRASE",
+    )
+
+
+def _file_vault(file: str | None, *, confirm: bool) -> Vault | None:
+    """Return a vault with the password from a file, the environment or the terminal, or None."""
+    from provision.inventory.vault import DEFAULT_ID, Vault
+
+    if file is not None:
+        password = password_from(file, "backup")
+    else:
+        password = os.environ.get("PROVISION_PASSPHRASE", "")
+    if not password and sys.stdin.isatty():
+        password = click.prompt(
+            "Password of the backup", hide_input=True, confirmation_prompt=confirm, err=True
+        )
+    return Vault({DEFAULT_ID: password}) if password else None

@@ -20,11 +20,14 @@ from provision.cli.operation import (
     open_target,
 )
 from provision.cli.output import steps, table
+from provision.cli.repository import vault_to_read, vault_to_write
 from provision.cli.vault_passwords import vault_from, vault_options
 from provision.notices import Notice
 
 if TYPE_CHECKING:
     from provision.cluster.swarm.upgrade import Upgrade
+
+_PASSWORD_OPTION = "--vault-password-file"
 
 role_argument = click.argument(
     "role", type=click.Choice(["worker", "manager", "both"]), default="both"
@@ -128,7 +131,7 @@ def autolock(ctx: click.Context, /, state: str) -> None:
         click.echo(
             Notice.warning(
                 "with autolock, the swarm cannot be recovered after a loss of quorum, and "
-                "its backups cannot be restored"
+                "backups cannot save its services"
             ),
             err=True,
         )
@@ -241,20 +244,20 @@ def backup(
     The backup contains nodes, services, networks, configs, secrets, and the certificate authority.
     The manager's Docker Engine pauses for a moment, and its containers keep running.
 
-    Keep FILE secret: anyone who has it can control the swarm. It is encrypted if you give a vault
-    password. It is then a .tar.gz archive in the format of Ansible Vault.
+    FILE is a .tar.gz archive, encrypted in the format of Ansible Vault. Without a vault password,
+    the command uses $PROVISION_PASSPHRASE, or asks.
 
-    A backup that is taken while autolock is on cannot be restored.
+    The command refuses while autolock is on, because Docker cannot restore such a backup.
     """
     from provision.cluster.commands import swarm
 
     vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
+    vault = vault or vault_to_write(_PASSWORD_OPTION)
     with open_target(ctx) as target:
         summary = swarm.backup(target, file, node, vault)
     for line in summary.lines():
         click.echo(line)
-    encryption = "encrypted" if vault else "not encrypted"
-    click.echo(f"saved a backup of cluster {summary.cluster} to {file}, {encryption}")
+    click.echo(f"saved a backup of cluster {summary.cluster} to {file}, encrypted")
 
 
 @command.command("restore")
@@ -290,9 +293,8 @@ def restore(
     from provision.cluster.commands import swarm
     from provision.cluster.swarm.backup import read_backup
 
-    archive = read_backup(
-        file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
-    )
+    vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
+    archive = read_backup(file, vault or vault_to_read(file, _PASSWORD_OPTION))
     with open_target(ctx) as target:
         swarm.restore(target, archive, node, consent(yes=yes))
     steps([("provision verify", "check that the cluster works")])

@@ -18,20 +18,20 @@ from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation, SwarmOperation
 from provision.cluster.steps.step import Step, Wrapper, with_approval
 from provision.data import contents, observe
-from provision.data.contents import Backup, Entry, Item, Result
+from provision.data.contents import Backup, Item
 from provision.data.image_lookup import with_images, with_registries
-from provision.data.inventory import retention, silent_nodes
+from provision.data.inventory import retention
 from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.planning import move
 from provision.data.planning.backup import inventory, plan_backup
 from provision.data.planning.placement import DataPlan
 from provision.data.planning.restore import RestoreRequest, gaps, plan_restore, select
-from provision.data.restic import Repository, RepositoryError, needs_creation
+from provision.data.restic import Repository, needs_creation
 from provision.data.snapshot import DataSnapshot
 from provision.data.steps.expiry import Expire
 from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
-from provision.errors import DataError, UsageError
+from provision.errors import UsageError
 from provision.notices import Notice
 from provision.terminal import clean
 from provision.threads import ThreadPool
@@ -118,27 +118,14 @@ def back_up(
     read_only = {i.name for i in account(snapshot) if i.reason == READ_ONLY}
     snapshot = observe.with_copies(operation, snapshot, read_only, measure=True)
     snapshot = with_registries(operation, snapshot)
-    items = _without_suspicions(backup, snapshot, inventory(snapshot))
+    items = inventory(snapshot)
     steps = [
         *([CreateRepository(str(repository))] if is_new else []),
         *plan_backup(snapshot, items),
     ]
-    if keep and not any(item.result is Result.MISSING for item in items):
+    if keep and not any(item.is_gap for item in items):
         steps.append(Expire(keep, snapshot, retention.without_files(items)))
     return steps, items
-
-
-def _without_suspicions(backup: BackupRun, snapshot: DataSnapshot, items: list[Item]) -> list[Item]:
-    """Consult the previous backup about silent nodes, because Swarm soon forgets their tasks."""
-    if not any(silent_nodes.is_suspected(snapshot, item) for item in items):
-        return items
-    known = set[tuple[str, str]]()
-    try:
-        for row in backup.earlier[-1:]:
-            known = silent_nodes.known_data(Backup.read(backup.repository, Entry.of(row)))
-    except DataError, RepositoryError:  # Unknown is not empty.
-        return items
-    return [silent_nodes.judged(snapshot, item, known) for item in items]
 
 
 def restore(

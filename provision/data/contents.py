@@ -32,13 +32,16 @@ BACKUP, PART, COMPLETE = "provision", "provision-part", "complete"
 """The tags of indexes, of parts, and of the indexes of backups in which nothing is missing."""
 
 NOT_SAVED = "not-saved"
-"""The key of an index's tag with the number of items that it left out with a warning."""
+"""The key of an index's tag with the number of its items whose result is "not saved"."""
 
 _CLOCK_TOLERANCE = timedelta(minutes=10)
 
 
 class Result(StrEnum):
-    """``UNPROTECTED`` may be a user's data, unlike ``SKIPPED``. ``MISSING`` fails the backup."""
+    """``UNPROTECTED`` may be a user's data, unlike ``SKIPPED``, but no backup can or need copy it.
+
+    A ``MISSING`` item should have been copied, so an earlier backup may have it.
+    """
 
     SAVED = "saved"
     DISPOSABLE = "disposable"
@@ -63,13 +66,23 @@ class Item:
     def is_read_only(self) -> bool:
         return bool(self.users) and not any(self.users.values())
 
+    @property
+    def is_gap(self) -> bool:
+        """Return whether its backup is incomplete without it.
+
+        Backups of 0.8.0 and earlier may have such an item although they are tagged as complete.
+        """
+        if self.result != Result.UNPROTECTED:
+            return self.result == Result.MISSING
+        return any(self.users.values()) or self.kind in ("node", "dump")
+
     def __str__(self) -> str:
         users = f" of {', '.join(self.users)}" if self.users else ""
         return f"{self.kind} {self.name}{users}{self.node and f' on {self.node}'}"
 
 
 def left_out(items: Iterable[Item]) -> list[str]:
-    """Return a line for each item of which a backup has warned that it is not saved."""
+    """Return a line for each item whose result is "not saved"."""
     return [f"{item}: {item.reason}" for item in items if item.result == Result.UNPROTECTED]
 
 
@@ -109,7 +122,7 @@ class Entry:
 
     Parameters:
         time: when its first copy began, so it has all earlier writes. For 0.5.0, when it ended.
-        is_complete: nothing is missing. It may still have left something out, with a warning.
+        is_complete: nothing is missing. It may still have left out something that nothing writes.
         not_saved: the number of such items, or None for a backup of 0.6.0 or earlier.
     """
 
@@ -260,10 +273,15 @@ class Backup:
         return [Item(**fields) for fields in self.manifest["items"]]
 
     def not_saved(self) -> list[str]:
-        """Return what the backup has left out, although it counts as complete."""
+        """Return a line for each thing that the backup has not tried to copy."""
         if self.manifest["format"] == 1:  # It has no record of its warnings.
             return ["any data of global services and of several replicas: 0.5.0 did not save it"]
         return left_out(self.items())
+
+    def gaps(self) -> list[str]:
+        """Return a line for each thing that a backup needs to be complete, and this one lacks."""
+        unsaved = left_out(item for item in self.items() if item.is_gap)
+        return list(dict.fromkeys([*self.manifest["missing"], *unsaved]))
 
     def parts(self, kind: str = "") -> list[Part]:
         return [Part(**fields) for fields in self.manifest["parts"] if kind in ("", fields["kind"])]

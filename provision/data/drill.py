@@ -57,7 +57,7 @@ class RestoreReport(Report):
         data_age: its age in seconds when the drill began.
         services: the names of the healthy services, if all are.
         ignored: the services for which the drill did not wait.
-        not_saved: what the backup has left out with a warning. The copy ran without it.
+        not_saved: what the backup has not tried to copy. The copy ran without it.
     """
 
     backup: str
@@ -159,7 +159,7 @@ class _Drill:
         self._moments: list[Moment] = []
         self._measurements: list[Measurement] = []
         self._not_saved = list(map(clean, saved.backup.not_saved()))
-        missing = list(saved.backup.manifest["missing"])
+        missing = saved.backup.gaps()
         claim = AS_ANNOUNCED if self._not_saved and not missing else COMPLETE
         self.findings = {claim: missing, RESTORED: []}
         self.services: list[str] = []

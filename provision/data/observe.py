@@ -29,7 +29,7 @@ from provision.data.snapshot import (
     included_targets,
     source_of,
 )
-from provision.errors import ProvisionError
+from provision.errors import DataError, ProvisionError
 from provision.stacks.observe import has_files, read_container
 from provision.stacks.planning.volumes import holds_data, is_above_data, kept_name
 from provision.stacks.releases import Releases
@@ -37,6 +37,7 @@ from provision.stacks.snapshot import Container, Mount
 from provision.stacks.specs import (
     SCRATCH,
     Row,
+    is_disposable,
     is_external,
     is_within,
     mounts,
@@ -75,6 +76,7 @@ def observe(operation: Operation) -> DataSnapshot:
         known |= {mount.source for mount in declared_mounts(spec) if "{{" not in mount.source}
     containers, volumes, copies = list[Container](), {}, dict[str, Mapping[str, homes.Copy]]()
     engine_volumes = {}
+    later_formats: list[DataError] = []
 
     def ask(node: Node) -> None:
         with suppress(ProvisionError):  # no sudo
@@ -93,9 +95,14 @@ def observe(operation: Operation) -> DataSnapshot:
             sources |= set(_stack_folders(view, node, sources))
             # The last path makes a node without any data answer too.
             asked = [*filter(can_be_saved, sources), f"{STACK_FOLDERS}/.none"]
-            copies.update(homes.find_copies(replace(view, nodes=[node]), asked, partly=True))
+            try:
+                copies.update(homes.find_copies(replace(view, nodes=[node]), asked, partly=True))
+            except DataError as error:  # The node answers, so it must not count as silent.
+                later_formats.append(error)
 
     view.ask_each(view.nodes, ask)
+    if later_formats:
+        raise later_formats[0]
     containers.sort(key=lambda container: (container.name, container.node))
     copies = {node: copies[node] for node in swarm.nodes if node in copies}
     snapshot = replace(
@@ -172,23 +179,37 @@ def _with_names(
     specs = {name: copy.deepcopy(dict(spec)) for name, spec in snapshot.specs.items()}
     copies = {node: dict(own) for node, own in snapshot.copies.items()}
     unnamed = defaultdict[str, list[KeepVolume]](list)
+    from_images = set[tuple[str, str]]()
+
+    def is_data(container: Container, mount: Mount, spec: Row) -> bool:
+        target = mount.target
+        is_wanted = target in included_targets(homes.setting(spec, INCLUDE))
+        if is_wanted or (homes.replicas(spec) == 1 and holds_data(spec, target)):
+            return True
+        if SCRATCH.fullmatch(target) or is_disposable(spec, target) or not mount.writes:
+            return False
+        is_above = is_above_data(spec, target)
+        # An interrupted command may have given the files their name already.
+        names = (mount.source, kept_name(spec["Name"], target))
+        is_empty = all(snapshot.copy(container.node, name).is_empty for name in names)
+        if is_empty and not is_above:
+            return False
+        if (is_above or target in mounts(spec)) and image_fills(container, target):
+            from_images.add((container.node, mount.source))
+            return False
+        return True
 
     def named(container: Container, mount: Mount) -> Mount:
         spec, own = specs.get(container.service), copies.get(container.node, {})
-        if not (
-            spec and homes.replicas(spec) == 1 and container.is_running and mount.source in own
-        ):
+        if not (spec and container.is_running and mount.source in own):
             return mount
-        is_wanted = mount.target in included_targets(homes.setting(spec, INCLUDE))
         if (
             not ANONYMOUS.fullmatch(mount.source)
             or mounts(spec).get(mount.target, {}).get("Source")
             or homes.is_disposable(spec)
         ):
             return mount
-        is_above = is_above_data(spec, mount.target) and not SCRATCH.fullmatch(mount.target)
-        is_data = is_wanted or holds_data(spec, mount.target)
-        if not (is_data or (is_above and not image_fills(container, mount.target))):
+        if not is_data(container, mount, spec) or homes.replicas(spec) != 1:
             return mount
         name, files = kept_name(spec["Name"], mount.target), mount.source
         is_taken = any(m.source == name for s in specs.values() for m in declared_mounts(s))
@@ -207,7 +228,12 @@ def _with_names(
     containers = [replace(c, mounts=[named(c, m) for m in c.mounts]) for c in snapshot.containers]
     layout = replace(snapshot.layout, specs=specs)
     return replace(
-        snapshot, layout=layout, containers=containers, copies=copies, unnamed=dict(unnamed)
+        snapshot,
+        layout=layout,
+        containers=containers,
+        copies=copies,
+        unnamed=dict(unnamed),
+        from_images=from_images,
     )
 
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import io
+import os
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
 from functools import partial
+from pathlib import Path
 from typing import Any, ClassVar
 
 from provision import whole_file
@@ -18,7 +19,6 @@ from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.executor.execution import Execution, OperationType
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.nodes.data import repository_disks
 from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.cluster.steps import ownership
 from provision.cluster.steps.consent import Consent
@@ -35,6 +35,8 @@ from provision.notices import Notice
 from provision.report.command_output import CommandOutput
 from provision.terminal import clean
 
+_NOT_REQUESTED = "a copy starts the original's services only with --start-services"
+
 
 class Rebuilding:
     """A backup, and the cluster that these steps build from it.
@@ -42,9 +44,10 @@ class Rebuilding:
     Parameters:
         names: maps the old nodes to their successors.
         completed: the parts that an interrupted run has restored.
+        with_services: restore the swarm, which starts its services. Otherwise, create a new one.
 
     Attributes:
-        obstacle: why the swarm and its services cannot be restored, or "".
+        obstacle: why the swarm and its services are not restored, or "".
     """
 
     def __init__(
@@ -55,22 +58,28 @@ class Rebuilding:
         output: CommandOutput,
         variables: Mapping[str, Any],
         completed: Sequence[str] = (),
+        *,
+        with_services: bool = True,
     ) -> None:
         self.execution, self.store, self.output = execution, execution.store, output
         self.saved, self.backup, self.names = saved, saved.backup, names
         self.completed, self.variables = list(completed), variables
         self.workloads = Workloads(saved.backup, saved.declaration, names)
         self.swarm, obstacle = self._swarm_archive()
+        if not with_services:
+            obstacle = _NOT_REQUESTED
         self.obstacle = "" if "swarm" in completed else obstacle
 
     def details(self) -> list[str]:
         """Return the lines that describe the backup in a plan."""
+        not_saved = self.backup.not_saved()
         return [
             str(self.backup.entry),
             *(f"{new} takes the place of {old}" for old, new in self.names.items() if old != new),
             *(
                 Notice.warning(f"the backup lacks {line}")
                 for line in self.backup.manifest["missing"]
+                if line not in not_saved
             ),
             *self.warn_of_unsaved(),
             *self.warn_of_obstacle(),
@@ -91,14 +100,20 @@ class Rebuilding:
 
     def warn_of_obstacle(self) -> Iterator[str]:
         if self.obstacle:
-            yield Notice.warning(f"your stacks have to be deployed again, because {self.obstacle}")
+            notice = Notice.note if self.obstacle == _NOT_REQUESTED else Notice.warning
+            yield notice(f"your stacks have to be deployed again, because {self.obstacle}")
+
+    @property
+    def loses_services(self) -> bool:
+        """Return whether services that ran at the backup were requested, but cannot come back."""
+        had_services = bool(self.backup.manifest.get("healthy", True))  # 0.5.0 does not say.
+        return had_services and self.obstacle not in ("", _NOT_REQUESTED)
 
     def record(self) -> None:
         progress = {"backup": self.backup.entry.id, "completed": self.completed}
         journal.REBUILD.write(self.store, progress)
         place = str(self.backup.repository)
         LastBackup(self.backup.entry.time, place, self.backup.not_saved()).write(self.store)
-        repository_disks.remember(self.store, place)
 
     def effects(self, proposal: UpProposal) -> Iterator[Effect]:
         yield from proposal.plan.effects
@@ -129,7 +144,7 @@ class Rebuilding:
         # An interrupted restore knows its archive by the hash, so gzip's time stamp is cleared.
         content = content[:4] + bytes(4) + content[8:]
         about = swarm_backup.describe(content)
-        if datetime.fromisoformat(about.expires) < datetime.now(UTC):
+        if about.has_expired:
             return content, f"the swarm's certificate has expired at {about.expires}"
         return content, "Docker cannot restore a swarm with autolock" if about.locked else ""
 
@@ -146,6 +161,22 @@ class Rebuilding:
             output=self.output,
             variables=self.variables,
         )
+
+
+class ReadBackup(Step[Rebuilding]):
+    """Read all data and images once, which makes restic verify them, before a machine changes."""
+
+    reach = Reach.OWNERSHIP
+
+    def describe(self) -> str:
+        return "check that the whole backup can be read"
+
+    def run(self, rebuilding: Rebuilding, /) -> None:
+        backup = rebuilding.backup
+        rebuilding.execution.progress("", "checking the backup")
+        with Path(os.devnull).open("wb") as nowhere:
+            for part in (*backup.parts("data"), *backup.parts("images")):
+                backup.fetch(part, nowhere)
 
 
 @dataclass(frozen=True, slots=True)
@@ -256,16 +287,27 @@ class Finish(Step[Rebuilding]):
         journal.REBUILD.clear(store)
 
 
+class ReportLostServices(Step[Rebuilding]):
+    """The last step of a rebuild whose backup has a swarm that Docker cannot start."""
+
+    reach = Reach.OWNERSHIP
+
+    def describe(self) -> str:
+        return "end with an error, because the services are missing"
+
+    def run(self, rebuilding: Rebuilding, /) -> None:
+        raise MachineError(
+            "the cluster is rebuilt with its data, but without its services, because "
+            + rebuilding.obstacle,
+            hint="deploy your stacks again; they find their data",
+        )
+
+
 @dataclass(frozen=True, slots=True)
 class AwaitServices(Step[Rebuilding]):
-    """The last step, whose result is the names of the healthy services.
-
-    Parameters:
-        is_strict: also fail for a service that is only slow, or that may never have run.
-    """
+    """The last step, whose result is the names of the healthy services."""
 
     timeout: float
-    is_strict: bool = field(default=True, kw_only=True)
 
     reach = Reach.OWNERSHIP
 
@@ -275,7 +317,7 @@ class AwaitServices(Step[Rebuilding]):
     def run(self, rebuilding: Rebuilding, /) -> list[str]:
         try:
             operation = rebuilding.operation(SwarmOperation)
-            healthy = rebuilding.workloads.start(operation, self.timeout, is_strict=self.is_strict)
+            healthy = rebuilding.workloads.start(operation, self.timeout)
         except MachineError as error:
             advice = "the cluster is usable with its data, and the same command only waits again"
             error.hint = "; ".join(filter(None, [error.hint, advice]))

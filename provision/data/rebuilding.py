@@ -29,7 +29,13 @@ from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.look import surviving_disks
 from provision.data import copied_settings
 from provision.data.contents import Backup
-from provision.data.rebuild_steps import AwaitServices, Rebuilding, SetUp
+from provision.data.rebuild_steps import (
+    AwaitServices,
+    ReadBackup,
+    Rebuilding,
+    ReportLostServices,
+    SetUp,
+)
 from provision.data.restic import Repository
 from provision.data.saved_cluster import SavedCluster, request_for, successors
 from provision.errors import UsageError
@@ -51,21 +57,21 @@ def rebuild(
     variables: Mapping[str, Any],
     consent: Consent,
     output: CommandOutput,
-    timeout: float | None = None,
+    timeout: float = START_TIMEOUT,
+    start_services: bool = False,
 ) -> None:
     """Rebuild a cluster from the named or the latest backup, or continue to do so.
 
     Parameters:
         servers: take the places of the old nodes. Without them, machines are created.
         driver, variables: as for ``up``.
-        timeout: seconds after which all services have to run. Without it, those that are still
-            starting after ``START_TIMEOUT`` get a warning.
+        timeout: seconds after which all services have to run.
+        start_services: do so also in a copy, which is a cluster with another name.
 
     Raises:
         MachineError: a service does not start. The cluster is usable, and the next call only waits.
     """
-    is_strict = timeout is not None
-    awaiting = AwaitServices(START_TIMEOUT if timeout is None else timeout, is_strict=is_strict)
+    awaiting = AwaitServices(timeout)
 
     def plan(execution: Execution) -> list[Step[Rebuilding]]:
         if execution.store.state_file.exists():
@@ -96,17 +102,22 @@ def rebuild(
         proposal = decide(observe_cluster(declare(store, up_request), execution.sessions))
         raise_failures(proposal.failures, "cannot be adopted")
         new = proposal.cluster.declaration
+        is_copy = saved.backup.entry.cluster != name
+        # A restore of the swarm that has begun was requested, and has to be finished.
+        with_services = not is_copy or start_services or journal.RESTORE.exists(store)
+        names = successors(old, new)
         rebuilding = Rebuilding(
-            execution, saved, successors(old, new), output, variables, completed
+            execution, saved, names, output, variables, completed, with_services=with_services
         )
         if "data" not in completed:
             _refuse_swarms(proposal, saved.backup)
         require_creatable(proposal)
-        details, files = rebuilding.details(), saved.files
-        if saved.backup.entry.cluster != name:
+        details, files = [*rebuilding.details(), *proposal.plan.new_servers.lines()], saved.files
+        if is_copy:
             files, omitted = copied_settings.for_copy(saved)
             if omitted and is_new:
                 details.append(Notice.note(f"the copy does not use {', '.join(sorted(omitted))}"))
+        if is_copy and not rebuilding.obstacle:
             details.append(
                 Notice.warning(
                     "the copy has the original's secrets and settings, and its services reach "
@@ -115,10 +126,14 @@ def rebuild(
             )
         effects, files = list(rebuilding.effects(proposal)), files if is_new else {}
         execution.context = rebuilding
+        # New machines have nothing to lose, so their rebuild reads the backup only once.
+        uses_existing_machines = bool(proposal.present or servers)
         steps = [
+            *([ReadBackup()] if uses_existing_machines and "data" not in completed else []),
             SetUp(", ".join(new.names), request, files, arguments, notes=details, expected=effects),
             *rebuilding.restoring(has_consul=new.has_consul),
             *([] if rebuilding.obstacle else [awaiting]),
+            *([ReportLostServices()] if rebuilding.loses_services else []),
         ]
         question = f"Rebuild cluster '{name}' from this backup?"
         return with_approval(steps, question)

@@ -22,7 +22,6 @@ from pathlib import Path
 from typing import IO, Any
 
 from provision import processes
-from provision.cluster.nodes.data import repository_disks
 from provision.cluster.nodes.data.last_backup import LastBackup, used_repositories
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.installing import how_to_install
@@ -104,21 +103,6 @@ def _earlier_place(store: ClusterStore) -> str:
     return f"{base}/provision/backups/{store.name}"
 
 
-def only_place(store: ClusterStore) -> str | None:
-    """Return the repository with a cluster's earlier backups, unless it has none or several."""
-    place = _earlier_place(store)
-    folder, used = _folder(place), set(map(_comparable, used_repositories(store)))
-    if _HIDDEN in place or len(used) > 1:
-        return None
-    if used == {_comparable(place)} or (not used and folder and (folder / "config").exists()):
-        return str(folder or place)
-    return None
-
-
-def is_same_place(first: str, second: str) -> bool:
-    return _comparable(first) == _comparable(second)
-
-
 def _named_in_file() -> str | None:
     if not (file := os.environ.get("RESTIC_REPOSITORY_FILE")):
         return None
@@ -151,11 +135,11 @@ def needs_creation(repository: Repository, store: ClusterStore, *, init: bool = 
     """Return whether a backup has to create the repository first. This changes nothing.
 
     Parameters:
-        init: allow a new repository in the place of one whose disk is not mounted.
+        init: allow a new repository in the place of one that has vanished.
 
     Raises:
         UsageError: the password is wrong.
-        RepositoryError: the repository cannot be opened, or its disk is no longer mounted.
+        RepositoryError: the repository cannot be opened, or it has vanished.
     """
     with suppress(NoRepository):
         repository.open()
@@ -163,15 +147,10 @@ def needs_creation(repository: Repository, store: ClusterStore, *, init: bool = 
     is_used = _comparable(str(repository)) in map(_comparable, used_repositories(store))
     if init or not is_used:
         return True
-    vanished = f"the repository {repository} has vanished since an earlier backup of this cluster"
-    folder = _folder(repository.location)
-    if disk := folder and repository_disks.unmounted_disk(store, folder):
-        raise RepositoryError(
-            f"{vanished}, because no disk is mounted on {disk}",
-            hint="mount its disk, or run `provision cluster backup --init` to create an empty one",
-        )
-    repository.progress(Notice.warning(f"{vanished}; the new one has none of its backups"))
-    return True
+    raise RepositoryError(
+        f"the repository {repository} has vanished since an earlier backup of this cluster",
+        hint="mount its disk or bring it back, or add --init to start an empty one",
+    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -40,6 +40,7 @@ class DataSnapshot:
             under the names that they get before their task stops. So it is with the volumes whose
             options differ from those in the service.
         engine_volumes: the Engines' rows, by node and then by name.
+        from_images: the nodes and names of the anonymous volumes that only show an image's files.
     """
 
     layout: Layout
@@ -56,6 +57,7 @@ class DataSnapshot:
     registries: Mapping[str, str] = field(default_factory=dict)
     unnamed: Mapping[str, Sequence[KeepVolume]] = field(default_factory=dict)
     engine_volumes: Mapping[str, Mapping[str, Row]] = field(default_factory=dict)
+    from_images: Collection[tuple[str, str]] = ()
 
     @property
     def specs(self) -> Mapping[str, Row]:

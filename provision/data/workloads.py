@@ -203,28 +203,18 @@ class Workloads:
             replicas[service] = new_counts
         return replicas
 
-    def start(
-        self, operation: SwarmOperation, timeout: float = DRAIN_TIMEOUT, *, is_strict: bool = True
-    ) -> list[str]:
+    def start(self, operation: SwarmOperation, timeout: float = DRAIN_TIMEOUT) -> list[str]:
         """Wait until the services that ran at the backup keep running, and return their names.
 
-        Parameters:
-            is_strict: also fail for a service that is only slow, or that may never have run.
-
         Raises:
-            MachineError: some cannot start.
+            MachineError: some do not run in time, or not with their own volumes.
         """
         operation.progress("waiting for the services")
         engine = Homes.read(operation.view).engine
         rejoin.reschedule(engine, self._expected_services(observe_swarm(operation)))
         startup = self._wait_until_stable(operation, timeout)
-
-        warnings = {} if is_strict else self._tolerated_failures(startup)
-        for warning in warnings.values():
-            operation.progress(clean(Notice.warning(f"service {warning}")))
-        failed = [service for service in startup.unstable if service not in warnings]
-        if failed:
-            raise self._start_error(startup.swarm, failed)
+        if startup.unstable:
+            raise self._start_error(startup)
 
         for service, health in startup.swarm.health.items():
             if health.missing and service not in startup.expected:
@@ -232,7 +222,7 @@ class Workloads:
                 operation.progress(clean(warning))
         for line in swapped_replicas(observe(operation), startup.expected):
             operation.progress(clean(Notice.warning(f"{line}; {SWAP_HINT}")))
-        return [service for service in startup.expected if service not in warnings]
+        return list(startup.expected)
 
     def _expected_services(self, swarm: DataSnapshot) -> list[str]:
         """Return the services that have to run after the rebuild."""
@@ -264,25 +254,18 @@ class Workloads:
                 break
         return _Startup(swarm, expected, unstable, early_tasks)
 
-    def _tolerated_failures(self, startup: _Startup) -> dict[str, str]:
-        """Return a warning for each unstable service that the rebuild may not have harmed."""
-        knows_which_ran = "healthy" in self._manifest
-        warnings = {}
-        for service in startup.unstable:
-            if _is_starting(startup.swarm, service, startup.early_tasks):
-                hint = "`provision status` shows when it runs"
-                warnings[service] = f"{service} is still starting; {hint}"
-            elif not knows_which_ran:
-                failure = self._describe_failure(startup.swarm, service)
-                warnings[service] = f"{failure}; it may not have run at the backup"
-        return warnings
-
-    def _start_error(self, swarm: DataSnapshot, services: Sequence[str]) -> MachineError:
-        failures = [clean(self._describe_failure(swarm, service)) for service in services]
-        lines = "".join(f"\n  {failure}" for failure in failures)
+    def _start_error(self, startup: _Startup) -> MachineError:
+        swarm, services = startup.swarm, startup.unstable
+        starting = [name for name in services if _is_starting(swarm, name, startup.early_tasks)]
+        failed = [name for name in services if name not in starting]
+        failures = [self._describe_failure(swarm, service) for service in failed]
+        failures += [f"{service}: it is still starting" for service in starting]
+        lines = "".join(f"\n  {clean(failure)}" for failure in failures)
+        hint = "add --timeout SECONDS to wait longer"
+        if failed:
+            hint = f"run `provision docker service logs {failed[0]}`, and correct the cause"
         return MachineError(
-            f"the cluster is rebuilt, but these services do not run:{lines}",
-            hint=f"run `provision docker service logs {services[0]}`, and correct the cause",
+            f"the cluster is rebuilt, but these services do not run:{lines}", hint=hint
         )
 
     def _describe_failure(self, swarm: DataSnapshot, service: str) -> str:
@@ -291,6 +274,8 @@ class Workloads:
         error = latest_error(tasks) or "it does not become healthy"
         if not swarm.health[service].count:
             error = "no node meets its constraints"
+        if "healthy" not in self._manifest:
+            error += "; it may not have run at the backup"
         gaps = set[str]()
         for item in self._manifest.get("items", ()):
             if service in item["users"] and item["result"] in (Result.UNPROTECTED, Result.MISSING):

@@ -36,9 +36,8 @@ def backups_in(lab, place):
 def test_a_staging_folder_is_moved_away_every_night(shop, repository):
     shutil.copytree(repository.location, "stage")  # This saves the time of one `restic init`.
     for night in (1, 2):
-        output = shop.run("cluster backup -r stage")
+        shop.run("cluster backup -r stage --init")
         Path("stage").rename(f"offsite-{night}")
-    assert "has vanished" in output.partition("warning:")[2]
     assert [row["services"] for row in backups_in(shop, "offsite-2")] == [["shop_db"]]
 
 
@@ -52,23 +51,6 @@ def test_a_backup_waits_for_a_repository_that_answers_late(shop, monkeypatch, tm
     assert "note: waiting up to 300 s for an answer" in shop.run("cluster backup")
 
 
-def test_a_spare_node_is_switched_off_during_the_backup(lab):
-    lab[1].entry["Availability"] = "pause"
-    lab.deploy(web=DB | {"deploy": {"replicas": 2}})
-    lab[1].entry["Availability"] = "active"
-    lab.run("up --nodes 4")
-    lab.run("bootstrap swarm")
-    lab[4].power(on=False)
-    assert "not known to have had this data" in lab.run("cluster backup --keep-last 7")
-
-    lab[3].power(on=False)
-    for _ in range(2):  # The second time, only the previous backup knows of the replica.
-        assert "data of shop_web on lab-node-3" in lab.run("cluster backup", 1)
-        tasks = lab.swarm.rows["tasks"]
-        for task in [task for task in tasks.values() if task.get("NodeID") == lab[3].node_id]:
-            del tasks[task["ID"]]
-
-
 @pytest.mark.usefixtures("container")
 def test_a_dump_has_a_pipeline_that_stops_reading_early(lab, repository):
     lab.deploy(db=DB | with_dump("yes row | head -n 2\necho end"))
@@ -79,7 +61,7 @@ def test_a_dump_has_a_pipeline_that_stops_reading_early(lab, repository):
 @pytest.mark.usefixtures("container")
 def test_a_service_with_a_dump_is_scaled_to_zero(lab):
     lab.deploy(db=DB, tool=with_dump("echo rows") | {"deploy": {"replicas": 0}})
-    assert "not saved: dump shop_tool" in lab.run("cluster backup")
+    assert "dump shop_tool: no task runs" in lab.run("cluster backup", 1)
 
 
 @pytest.fixture
@@ -94,29 +76,22 @@ def own_restic(shop, repository, monkeypatch):
     return default
 
 
-def test_a_rebuild_finds_its_backup_beside_the_users_own_repository(shop, own_restic):
-    shop.run("down --yes")
-    assert f"using {own_restic}" in shop.run("cluster restore --yes")
-    assert shop.place("shop_db") == 2
-
-
-def test_a_backup_ignores_a_repository_file_that_is_not_meant_for_it(shop, own_restic, repository):
+def test_an_unusable_repository_file_does_not_send_a_backup_elsewhere(shop, own_restic, repository):
     (key,) = Path(repository.location, "keys").iterdir()
     key.write_text(json.dumps(json.loads(key.read_text()) | {"r": 2}))  # another password
-    assert f"using {own_restic}" in shop.run("cluster backup")
-    Path("place").unlink()
-    assert "cannot read the repository's name" in shop.run("cluster backup")
-    assert len(backups_in(shop, own_restic)) == 3
-
-
-def test_a_repository_file_still_selects_a_second_repository(shop, own_restic, repository):
-    assert f"earlier backups are in {own_restic}" in shop.run("cluster backup")
-    assert len(backups_in(shop, repository.location)) == 1
+    shop.refuse("cluster backup", "password does not open")
     Path("place").unlink()
     shop.refuse("cluster backup", "cannot read the repository's name")
+    assert len(backups_in(shop, own_restic)) == 1
 
 
-def test_a_rebuild_does_not_fail_for_a_service_that_is_only_slow(shop, monkeypatch):
+def test_a_repository_file_selects_a_second_repository(shop, own_restic, repository):
+    shop.refuse("cluster restore --service shop_db --yes", "has no backup")
+    shop.run("cluster backup")
+    assert len(backups_in(shop, repository.location)) == 1
+
+
+def test_a_rebuild_fails_until_a_slow_service_runs(shop, monkeypatch):
     shop.run("cluster backup")
     shop.run("down --yes")
     answer, is_crashing = engine.answer, False
@@ -134,7 +109,9 @@ def test_a_rebuild_does_not_fail_for_a_service_that_is_only_slow(shop, monkeypat
     is_crashing = True
     assert "shop_db" in shop.run("cluster restore --yes", 1).partition("not run:")[2]
     is_crashing = False
-    assert "warning: service shop_db is still starting" in shop.run("cluster restore --yes")
+    assert "shop_db: it is still starting" in shop.run("cluster restore --yes", 1)
+    monkeypatch.setattr(engine, "answer", answer)
+    shop.run("cluster restore --yes")
 
 
 def test_a_rebuild_of_an_old_backup_has_a_service_that_never_ran(shop, repository):
@@ -151,8 +128,8 @@ def test_a_rebuild_of_an_old_backup_has_a_service_that_never_ran(shop, repositor
     tags = [contents.BACKUP, contents.COMPLETE]
     repository.store(contents.INDEX, "lab", tags, lambda file: file.write(content.getvalue()))
     shop.run("down --yes")
-    output = shop.run("cluster restore --yes")
-    assert "it may not have run at the backup" in output.partition("service other_never")[2]
+    output = shop.run("cluster restore --yes", 1)
+    assert "it may not have run at the backup" in output.partition("other_never:")[2]
     assert "0.5.0 did not save it" in output
     assert shop.place("shop_db") == 2
 

@@ -31,6 +31,7 @@ def unformed(tmp_path, tools, monkeypatch):
         monkeypatch.setenv(name, str(tmp_path / "home"))
     monkeypatch.setenv("PROVISION_DIR", str(tmp_path / "state"))
     monkeypatch.setenv("PROVISION_CLUSTER", "lab")
+    monkeypatch.setenv("PROVISION_PASSPHRASE", "only for these tests")
     (tmp_path / "project").mkdir()
     monkeypatch.chdir(tmp_path / "project")
     return Lab(tmp_path, tools, monkeypatch)

@@ -28,6 +28,8 @@ class Step:
     arguments: Sequence[str]
 
 
+_PASSWORD = ("--password-file", "kept.password")
+
 UP = Step("up", ("up", "--nodes", "1", "--cpus", "1", "--memory", "1024", "--driver", "docker"))
 BOOTSTRAP = Step("bootstrap", ("bootstrap",))
 DOWN = Step("down", ("down", "--yes"))
@@ -35,7 +37,7 @@ CHANGES = (
     Step("grow", ("up", "--nodes", "2")),
     BOOTSTRAP,
     Step("upgrade consul", ("consul", "upgrade", "--file", "consul")),
-    Step("restore consul", ("consul", "restore", "--yes", "kept.snap")),
+    Step("restore consul", ("consul", "restore", "--yes", "kept.snap", *_PASSWORD)),
     Step("shrink", ("up", "--nodes", "1", "--yes")),
 )
 """Commands that must not lose data."""
@@ -61,7 +63,8 @@ def run_life_cycle_with_kills(
     complete(BOOTSTRAP)
     cluster.run("consul", "kv", "put", KEPT, KEPT)
     cluster.on(1, f"echo {KEPT} | docker config create {KEPT} -")
-    cluster.run("consul", "backup", "kept.snap")
+    (cluster.folder / "kept.password").write_text(KEPT)
+    cluster.run("consul", "backup", "kept.snap", *_PASSWORD)
     (cluster.folder / "consul").write_bytes(cluster.read(1, "$(command -v consul)"))
     for step in CHANGES:
         complete(step, lambda: lost_data(cluster))

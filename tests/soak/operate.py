@@ -169,6 +169,13 @@ def _replace(soak: SoakCluster, operation: Operation, state: State) -> None:
     soak.run("play", str(PROBE_IMAGE_PLAYBOOK), "--limit", node)
 
 
+def _back_up(soak: SoakCluster, operation: Operation, state: State) -> None:
+    option = {"consul": "--password-file", "swarm": "--vault-password-file"}[operation.subject]
+    (password := soak.folder / "backup.password").write_text("only for this soak")
+    file = soak.folder / f"{operation.subject}-{time.time():.0f}"
+    soak.run(operation.subject, "backup", str(file), option, str(password))
+
+
 def _upgrade_consul(soak: SoakCluster, operation: Operation, state: State) -> None:
     """Install the running version again, because no other version is available everywhere."""
     file = soak.folder / "consul"
@@ -246,9 +253,7 @@ _OPERATIONS: Mapping[str, Callable[[SoakCluster, Operation, State], object]] = {
     "upgrade consul": _upgrade_consul,
     "rotate swarm": lambda soak, operation, state: soak.run("swarm", f"rotate-{operation.subject}"),
     "rotate consul": lambda soak, operation, state: soak.run("consul", "rotate", operation.subject),
-    "backup": lambda soak, operation, state: soak.run(
-        operation.subject, "backup", str(soak.folder / f"{operation.subject}-{time.time():.0f}")
-    ),
+    "backup": _back_up,
     "bootstrap": lambda soak, operation, state: soak.run("bootstrap"),
     "upgrade": lambda soak, operation, state: soak.run(
         "node", "upgrade", "--yes", str(operation.node)

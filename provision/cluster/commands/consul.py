@@ -13,14 +13,16 @@ from provision.cluster.consul.upgrade import observe as observe_installation
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import ConsulOperation, Operation
 from provision.cluster.steps.step import Step, with_approval
+from provision.inventory.vault import Vault
 
 
-def restore(target: Target, file: Path, consent: Consent) -> None:
-    """Replace Consul's state with a snapshot."""
+def restore(target: Target, file: Path, consent: Consent, vault: Vault | None = None) -> None:
+    """Replace Consul's state with a snapshot, which ``vault`` decrypts if necessary."""
 
     def steps(operation: ConsulOperation) -> list[Step[Operation]]:
         question = f"Replace the whole Consul state of cluster '{target.name}' with this?"
-        return with_approval(plans.restore(observe_restore(operation, file)), question)
+        restorable = observe_restore(operation, file, vault)
+        return with_approval(plans.restore(restorable), question)
 
     change_cluster(target, ConsulOperation, steps, consent=consent)
 

@@ -5,10 +5,11 @@ https://developer.hashicorp.com/consul/api-docs/snapshot
 
 from __future__ import annotations
 
+import io
 import shlex
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
@@ -24,7 +25,8 @@ from provision.cluster.steps.operation import SETTLE_TIMEOUT, ConsulOperation, O
 from provision.cluster.steps.step import Step
 from provision.cluster.survey.leaders import consul_leader
 from provision.cluster.swarm import backup
-from provision.errors import MachineError, UsageError
+from provision.errors import MachineError
+from provision.inventory.vault import Vault
 from provision.verify.checks import consul, consul_api
 from provision.waiting import attempts
 from provision.whole_file import replacing
@@ -56,45 +58,41 @@ _RESTORE_SCRIPT = (
 )
 
 
-def save(cluster: Cluster, file: Path, server: Node | None = None) -> str:
+def save(
+    cluster: Cluster, file: Path, server: Node | None = None, *, vault: Vault | None = None
+) -> str:
     """Save a snapshot, and return the output of `consul snapshot inspect`.
 
     Parameters:
         file: the snapshot. An existing file is replaced after the new snapshot has been checked.
             Only the owner can read it.
         server: the server to ask, instead of the first one.
+        vault: encrypts the file. Only one in the cluster's directory may do without.
 
     Raises:
         UsageError: the file cannot be written.
         MachineError: Consul returns no snapshot or a damaged one.
     """
     server = server or find(cluster, None)
+
+    def save_once(target: Path) -> str:
+        snapshot = io.BytesIO()  # An error would quote a returned output.
+        _run(cluster, server, _SAVE_SCRIPT, _curl_header(cluster), stdout=snapshot)
+        content = snapshot.getvalue()
+        summary = _inspect(cluster, content, server)
+        target.write_bytes(vault.encrypt(content).encode() if vault else content)
+        return summary
+
     with replacing(file) as temporary:
         for _ in range(_ATTEMPTS - 1):
             with suppress(MachineError):
-                return _save_once(cluster, server, temporary)
-        return _save_once(cluster, server, temporary)
+                return save_once(temporary)
+        return save_once(temporary)
 
 
-def _save_once(cluster: Cluster, server: Node, file: Path) -> str:
-    """Save one snapshot, and return the output of `consul snapshot inspect`."""
-    with file.open("wb") as snapshot:
-        _run(cluster, server, _SAVE_SCRIPT, _curl_header(cluster), stdout=snapshot)
-    return inspect(cluster, file, server)
-
-
-def inspect(cluster: Cluster, file: Path, server: Node | None = None) -> str:
-    """Return the output of `consul snapshot inspect` for a file.
-
-    Raises:
-        UsageError: the file cannot be read.
-        MachineError: the file is not a complete snapshot.
-    """
-    try:
-        content = file.read_bytes()
-    except OSError as error:
-        raise UsageError(f"cannot read {file}: {error.strerror}") from error
-    return _run(cluster, server or find(cluster, None), _INSPECT_SCRIPT, content).decode()
+def _inspect(cluster: Cluster, content: bytes, server: Node) -> str:
+    """Return the output of `consul snapshot inspect`. Raises MachineError if it is incomplete."""
+    return _run(cluster, server, _INSPECT_SCRIPT, content).decode()
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,11 +100,13 @@ class Restorable:
     """A healthy Consul, and a complete snapshot for it.
 
     Parameters:
+        content: the decrypted snapshot. These very bytes have been verified.
         server: gets the snapshot.
         summary: describes the snapshot for the user.
     """
 
     file: Path
+    content: bytes = field(repr=False)
     summary: Sequence[str]
     server: Node
     nodes: Sequence[Node]
@@ -114,24 +114,26 @@ class Restorable:
 
 
 def observe_restore(
-    operation: ConsulOperation, file: Path, *, with_origin: bool = True
+    operation: ConsulOperation, file: Path, vault: Vault | None = None, *, with_origin: bool = True
 ) -> Restorable:
     """Inspect a snapshot, and the Consul whose state it is to replace.
 
     Raises:
         UsageError: the file cannot be read.
+        DataError: no password decrypts it.
         MachineError: the file is not a complete snapshot, or Consul is not healthy.
     """
     cluster, view = operation.cluster, operation.view
-    origin = origin_of(file) if with_origin else None
+    content = backup.read_backup(file, vault)
+    origin = origin_of(file, content) if with_origin else None
     server = find(cluster, None)
-    summary = inspect(cluster, file).strip().splitlines()
+    summary = _inspect(cluster, content, server).strip().splitlines()
     operation.require([consul.leader, consul.autopilot])
     if origin:
         path, action = "/v1/operator/raft/configuration", "list Consul's raft peers"
         peers = consul_api.json(view, server, path, action=action)["Servers"]
         summary += origin.lines(cluster.name, [peer["ID"] for peer in peers])
-    return Restorable(file, summary, server, view.nodes, has_acls=bool(cluster.consul))
+    return Restorable(file, content, summary, server, view.nodes, has_acls=bool(cluster.consul))
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,6 +168,7 @@ class SaveSnapshot(Step[Operation]):
 class RestoreSnapshot(Step[Operation]):
     server: Node
     file: Path
+    content: bytes = field(repr=False)
 
     repairs = True
 
@@ -178,7 +181,7 @@ class RestoreSnapshot(Step[Operation]):
     def run(self, operation: Operation, /) -> None:
         cluster = operation.cluster
         record_issuer(operation.view, self.server)
-        _run(cluster, self.server, _RESTORE_SCRIPT, _curl_header(cluster) + self.file.read_bytes())
+        _run(cluster, self.server, _RESTORE_SCRIPT, _curl_header(cluster) + self.content)
         operation.progress("restored the snapshot; updating tokens and agents")
 
 

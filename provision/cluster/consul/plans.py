@@ -98,7 +98,7 @@ def restore(snapshot: Restorable) -> list[Step[Operation]]:
     outdated = restarts(snapshot.nodes, "if its settings or tokens differ")
     return [
         SaveSnapshot("restored"),
-        RestoreSnapshot(server, snapshot.file, notes=snapshot.summary),
+        RestoreSnapshot(server, snapshot.file, snapshot.content, notes=snapshot.summary),
         *([AddManagementToken(server), tokens] if snapshot.has_acls else []),
         Reconcile(server, snapshot.nodes),
         RunPlaybook("consul", "configure the agents", expected=outdated),

@@ -6,6 +6,7 @@ field for its origin, so this file reads the traces that every snapshot has.
 
 from __future__ import annotations
 
+import io
 import json
 import re
 import tarfile
@@ -16,8 +17,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from provision import hostport
-from provision.errors import MachineError, UsageError
+from provision.errors import MachineError
 from provision.terminal import clean
+
+_FORMAT = 1
+"""The only version of Raft's snapshots so far. It says nothing about the version of Consul."""
 
 _SHOWN_NAMES = 10
 _SEARCHED_BYTES = 16 << 20
@@ -59,25 +63,17 @@ class Origin:
         return [f"{name:<13}{' '.join(clean(value).split())}" for name, value in fields.items()]
 
 
-def origin_of(file: Path) -> Origin:
+def origin_of(file: Path, content: bytes) -> Origin:
     """Return the origin of a snapshot. This does not verify its checksums.
 
+    Parameters:
+        content: that of the file, decrypted.
+
     Raises:
-        UsageError: the file cannot be read.
-        MachineError: the file is not a snapshot.
+        MachineError: the file is not a snapshot, or has a later format.
     """
     try:
-        with file.open("rb") as stream:
-            is_encrypted = stream.read(14) == b"$ANSIBLE_VAULT"
-    except OSError as error:
-        raise UsageError(f"cannot read {file}: {error.strerror}") from error
-    if is_encrypted:
-        raise MachineError(
-            f"{file} is encrypted, so it is not a snapshot of Consul",
-            hint=f"run `provision swarm restore {file}` if it is a backup of a swarm",
-        )
-    try:
-        return _read(file)
+        return _read(file, content)
     except (tarfile.TarError, zlib.error, EOFError, OSError, *_WRONG_CONTENT) as error:
         raise MachineError(
             f"{file} is damaged, or is not a snapshot of Consul",
@@ -88,9 +84,9 @@ def origin_of(file: Path) -> Origin:
 _WRONG_CONTENT = (ValueError, LookupError, TypeError, AttributeError, OverflowError)
 
 
-def _read(file: Path) -> Origin:
+def _read(file: Path, content: bytes) -> Origin:
     contents: dict[str, bytes] = {}
-    with tarfile.open(file, "r:*") as archive:
+    with tarfile.open(fileobj=io.BytesIO(content), mode="r:*") as archive:
         for member in archive:
             if member.name.partition("/")[0] == "swarm":
                 raise MachineError(
@@ -101,6 +97,11 @@ def _read(file: Path) -> Origin:
             if stream and member.name in ("meta.json", "state.bin"):
                 contents[member.name] = stream.read(_SEARCHED_BYTES)
     meta = json.loads(contents["meta.json"])
+    if meta.get("Version", _FORMAT) > _FORMAT:
+        raise MachineError(
+            f"{file} was written by a later version: format {meta['Version']}",
+            hint="upgrade provision and Consul",
+        )
     # Raft names a snapshot TERM-INDEX-MILLISECONDS.
     taken = datetime.fromtimestamp(int(meta["ID"].rpartition("-")[2]) // 1000, UTC)
     servers = {

@@ -38,6 +38,7 @@ from provision.cluster.swarm.state import (
     copy_from,
     parse_identity,
     read_identity,
+    read_membership,
 )
 from provision.errors import MachineError, UsageError
 from provision.inventory.vault import is_encrypted
@@ -83,7 +84,14 @@ def observe(operation: Operation, file: Path, name: str | None) -> Source:
     except OSError as error:
         raise UsageError(f"cannot write {file}: {error.strerror}") from error
     node = operation.cluster.node(name) if name else _choose_manager(operation, _members(operation))
-    return Source(_collect_metadata(operation, node, ()).host, file.is_file())
+    host = _collect_metadata(operation, node, ()).host
+    if read_membership(operation, node).is_locked:
+        raise UsageError(
+            "the swarm cannot be saved while autolock is on, because Docker cannot restore such a "
+            "backup",
+            hint="run `provision swarm autolock off` first, and turn it on again afterward",
+        )
+    return Source(host, file.is_file())
 
 
 def save(
@@ -223,6 +231,10 @@ class About:
     running: bool = False
     locked: bool = False
     expires: str = ""
+
+    @property
+    def has_expired(self) -> bool:
+        return datetime.fromisoformat(self.expires) < datetime.now(UTC)
 
     def lines(self) -> list[str]:
         """Return a description for the user."""

@@ -17,7 +17,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import backup, recovery_plan
 from provision.cluster.swarm.restore_steps import digest
 from provision.cluster.swarm.state import Membership, read_membership
-from provision.errors import MachineError
+from provision.errors import MachineError, UsageError
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,9 +39,17 @@ def observe(operation: Operation, content: bytes) -> SwarmRestoreSnapshot:
     """Verify a backup, and read which swarm each node is in.
 
     Raises:
+        UsageError: the backup has expired.
         MachineError: the backup is damaged, or a node does not answer.
     """
     about, nodes = backup.describe(content), []
+    is_begun = journal.RESTORE.read(operation.cluster.store).strip() == digest(content)
+    if about.has_expired and not is_begun:
+        raise UsageError(
+            f"nothing was changed, because the manager's certificate in the backup has expired at "
+            f"{about.expires}, and Docker does not start with it",
+            hint="use a newer backup, or run `provision bootstrap` and deploy your stacks again",
+        )
     for other in operation.view.nodes:
         try:
             nodes.append(read_membership(operation, other))
@@ -51,7 +59,6 @@ def observe(operation: Operation, content: bytes) -> SwarmRestoreSnapshot:
                 hint="run `provision status` to see why",
             ) from error
     survey = look(operation.cluster, operation.sessions, parts=["engine"])
-    is_begun = journal.RESTORE.read(operation.cluster.store).strip() == digest(content)
     return SwarmRestoreSnapshot(content, about, nodes, survey, is_begun)
 
 

@@ -22,7 +22,7 @@ class _Loss:
 
 
 def missing_items(snapshot: DataSnapshot, allowed_nodes: Mapping[str, Sequence[str]]) -> list[Item]:
-    """Return the rows for data that is missing, and a warning for each node that does not answer.
+    """Return the rows for data that is missing, and one for each node that does not answer.
 
     Parameters:
         allowed_nodes: by service, the nodes that meet its constraints.
@@ -36,8 +36,9 @@ def missing_items(snapshot: DataSnapshot, allowed_nodes: Mapping[str, Sequence[s
         reason = _why_missing(snapshot, node, source)
         items.append(Item(kind_of(source), source, node, writers, Result.MISSING, reason))
 
-    for node in snapshot.silent:
-        items.append(Item("node", node, "", {}, Result.UNPROTECTED, "it does not answer"))
+    for node in snapshot.silent:  # Only the node knows its volumes and its plain containers.
+        reason = f"it does not answer; start it, or run `provision node remove {node} --force`"
+        items.append(Item("node", node, "", {}, Result.MISSING, reason))
     return items
 
 

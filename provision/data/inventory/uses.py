@@ -9,9 +9,10 @@ from dataclasses import dataclass
 
 from provision.access import homes
 from provision.agent.cluster.survey.stored import ANONYMOUS
+from provision.data.contents import DUMP
 from provision.data.snapshot import INCLUDE, DataSnapshot, declared_mounts, included_targets
 from provision.stacks.snapshot import Container, Mount
-from provision.stacks.specs import Row
+from provision.stacks.specs import SCRATCH, Row, mounts
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,7 +22,10 @@ class Use:
     Parameters:
         name: that of the service or container.
         is_included: its label ``provision.backup`` names the mount's target.
-        is_disposable: it has the label ``provision.data: disposable``.
+        is_disposable: it, or its mount, has the label ``provision.data: disposable``.
+        is_shared: the same for ``provision.data: shared``.
+        has_dump: it has the label ``provision.dump``.
+        is_scratch: the target is a folder such as /tmp.
     """
 
     name: str
@@ -29,6 +33,9 @@ class Use:
     writes: bool
     is_included: bool
     is_disposable: bool
+    is_shared: bool
+    has_dump: bool
+    is_scratch: bool
 
 
 def uses_by_source(
@@ -86,12 +93,18 @@ def _matching_sources(template: str, sources: Collection[str]) -> list[str]:
 
 
 def _use_by_service(spec: Row, mount: Mount) -> Use:
+    # Docker never changes the labels of a volume, so only the service has the later ones.
+    declared = mounts(spec).get(mount.target, {})
+    settings = (homes.setting(spec, homes.SETTING), homes.labels_of(declared).get(homes.SETTING))
     return Use(
         name=spec["Name"],
         is_service=True,
         writes=mount.writes,
         is_included=mount.target in included_targets(homes.setting(spec, INCLUDE)),
-        is_disposable=homes.is_disposable(spec),
+        is_disposable=homes.DISPOSABLE in settings,
+        is_shared=homes.SHARED in settings,
+        has_dump=bool(homes.setting(spec, DUMP)),
+        is_scratch=bool(SCRATCH.fullmatch(mount.target)),
     )
 
 
@@ -102,4 +115,7 @@ def _use_by_plain_container(container: Container, mount: Mount) -> Use:
         writes=mount.writes,
         is_included=mount.target in included_targets(container.labels.get(INCLUDE, "")),
         is_disposable=homes.says_disposable(container.labels),
+        is_shared=container.labels.get(homes.SETTING) == homes.SHARED,
+        has_dump=False,
+        is_scratch=bool(SCRATCH.fullmatch(mount.target)),
     )

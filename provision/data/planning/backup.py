@@ -23,8 +23,12 @@ _DATA_KINDS = ("volume", "folder")
 
 
 def inventory(snapshot: DataSnapshot) -> list[Item]:
-    """Return the table of all mounts, dumps and images."""
-    return [*account(snapshot), *_account_dumps(snapshot), *account_images(snapshot)]
+    """Return the table of all mounts, dumps and images, and of a swarm that cannot come back."""
+    items = [*account(snapshot), *_account_dumps(snapshot), *account_images(snapshot)]
+    if snapshot.has_autolock:
+        reason = "Docker cannot restore it with autolock; run `provision swarm autolock off`"
+        items.append(Item("swarm", "state", "", {}, Result.MISSING, reason))
+    return items
 
 
 def _account_dumps(snapshot: DataSnapshot) -> Iterator[Item]:
@@ -36,10 +40,9 @@ def _account_dumps(snapshot: DataSnapshot) -> Iterator[Item]:
         nodes = [container.node for container in running if container.service == service]
         if nodes:
             yield Item("dump", service, nodes[0], {}, Result.SAVED)
-        elif snapshot.health[service].missing:
-            yield Item("dump", service, "", {}, Result.MISSING, "no task runs")
-        else:  # No task is meant to run now, as in a service with 0 replicas.
-            yield Item("dump", service, "", {}, Result.UNPROTECTED, "no task runs")
+        else:
+            reason = f"no task runs; start the service, or remove its label {DUMP}"
+            yield Item("dump", service, "", {}, Result.MISSING, reason)
 
 
 def plan_backup(snapshot: DataSnapshot, items: Sequence[Item]) -> list[Step[BackupRun]]:
@@ -52,7 +55,7 @@ def plan_backup(snapshot: DataSnapshot, items: Sequence[Item]) -> list[Step[Back
         _manifest(snapshot, items, data),
         _folders_to_create(snapshot, items),
         items,
-        notes=_warnings(snapshot, items),
+        notes=_warnings(items),
     )
     return [
         *(_save_data(snapshot, group) for group in _consistency_groups(snapshot, data)),
@@ -99,9 +102,10 @@ def _save_data(snapshot: DataSnapshot, items: Sequence[Item]) -> SaveData:
     only_read = [item.name for item in items if item.is_read_only]
     read_only = [source for source in only_read if source not in sources_of_homes]
     sources_by_service = _sources_by_service(snapshot, items, sources_by_home, read_only)
+    writers = [user for item in items for user, writes in item.users.items() if writes]
     part = Part(
         "data",
-        _archive_name(node, list(sources_by_home), list(sources_by_service)),
+        _archive_name(node, list(sources_by_home), [*sources_by_service, *writers]),
         node,
         paths={source: snapshot.copy(node, source).path for source in sources},
         labels={source: snapshot.labels(node, source) for source in sources},
@@ -158,12 +162,12 @@ def _sources_by_service(
     return sources_by_service
 
 
-def _archive_name(node: str, services_at_home: Sequence[str], services: Sequence[str]) -> str:
+def _archive_name(node: str, services_at_home: Sequence[str], users: Sequence[str]) -> str:
     """Return an archive's name. Without a home, a service may have an archive from each node."""
     if services_at_home:
         return f"{services_at_home[0]}.tar"
-    if services:
-        return f"{services[0]}@{node}.tar"
+    if users:
+        return f"{users[0]}@{node}.tar"
     return f"unused@{node}.tar"
 
 
@@ -195,21 +199,16 @@ def _save_images(snapshot: DataSnapshot, images: Sequence[Item]) -> Iterator[Sav
         yield SaveImages(node, holders, required)
 
 
-def _warnings(snapshot: DataSnapshot, items: Sequence[Item]) -> list[str]:
-    """Return the warnings about what is not saved. Items with equal users and reasons share one."""
+def _warnings(items: Sequence[Item]) -> list[str]:
+    """Name what is not saved, and fails no backup. Items with equal users and reasons share one."""
     similar_items = defaultdict[Hashable, list[Item]](list)
     for item in items:
-        if item.result is Result.UNPROTECTED:
-            silent_node = item.name if item.kind == "node" else None  # Each gets its own warning.
-            similar_items[tuple(item.users), item.reason, silent_node].append(item)
+        if item.result is Result.UNPROTECTED and not item.is_gap:
+            similar_items[tuple(item.users), item.reason].append(item)
     warnings: list[str] = []
     for first, *others in similar_items.values():
         subject = f"{first} and {len(others)} more" if others else str(first)
         warnings.append(Notice.warning(f"not saved: {subject}: {first.reason}"))
-    if snapshot.has_autolock:
-        warnings.append(
-            Notice.warning("with autolock, a rebuild restores the data, but not the services")
-        )
     return warnings
 
 

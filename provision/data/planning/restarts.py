@@ -20,10 +20,8 @@ from provision.data.steps.looking import LookAgain
 from provision.data.steps.placing import Follow, SetHomes, Start, Stop, Switch, Tie
 from provision.data.steps.waiting import AwaitServices
 from provision.errors import UsageError
-from provision.notices import Notice
 from provision.stacks.snapshot import Container
 from provision.stacks.specs import SCRATCH, Row, is_disposable, mounts
-from provision.terminal import clean
 
 
 @dataclass(frozen=True)
@@ -117,7 +115,7 @@ def with_restarts(
         others=sorted({*users.other_writers, *start_first}),
         sources=change.sources,
         expected=_restart_effects(snapshot, members, users, change, verb),
-        notes=sorted(set(lost_volumes.values())),
+        losses=list(dict.fromkeys(lost_volumes.values())),
     )
     homes_of_services = [home for home in change.new_homes if home.service in snapshot.specs]
 
@@ -263,9 +261,9 @@ def _restart_details(origin: str, change: _DataChange, verb: Verb) -> str:
 
 def _lost_anonymous_volumes(
     snapshot: DataSnapshot, services: Collection[str]
-) -> dict[tuple[str, str], str]:
-    """Return a warning for each anonymous volume whose files a restart loses, by node and name."""
-    warnings = {}
+) -> dict[tuple[str, str], Effect]:
+    """Return an effect for each anonymous volume whose files a restart loses, by node and name."""
+    losses = {}
     for task in snapshot.containers:
         if not task.is_running or task.service not in services:
             continue
@@ -276,15 +274,15 @@ def _lost_anonymous_volumes(
                 continue  # The next task gets the same files.
             if SCRATCH.fullmatch(target) or is_disposable(spec, target):
                 continue  # The files do not matter.
+            if (task.node, source) in snapshot.from_images:
+                continue
             if snapshot.copy(task.node, source).is_empty:
                 continue
-            warnings[task.node, source] = clean(
-                Notice.warning(
-                    f"the files that service {task.service} has in {target} are lost with "
-                    "its present tasks, because that is an anonymous volume"
-                )
+            details = f"anonymous, of service {task.service}, whose next task gets a new one"
+            losses[task.node, source] = Effect(
+                Verb.DELETE, Kind.VOLUME, target, task.node, details, loses_data=True
             )
-    return warnings
+    return losses
 
 
 def _await_services(

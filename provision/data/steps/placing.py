@@ -1,4 +1,4 @@
-"""Steps that put data in place, and stop and start its services. None of them deletes a file.
+"""Steps that put data in place, and stop and start its services. All replaced files are kept.
 
 From ``Stop`` to ``Start``, the journal lets the next command start the services again. They keep
 their old homes until ``SetHomes`` has recorded the new ones.
@@ -151,11 +151,16 @@ class Stop(Step[Operation]):
         homes: these lose their label, which stops the tasks without changing the services.
         others: writers without a home.
         sources: the data, by node.
+        losses: the anonymous volumes that Swarm deletes with the tasks.
     """
 
     homes: Sequence[str]
     others: Sequence[str]
     sources: Mapping[str, Sequence[str]]
+    losses: Sequence[Effect] = ()
+
+    def effects(self) -> Sequence[Effect]:
+        return [*self.expected, *self.losses]
 
     def describe(self) -> str:
         names = dict.fromkeys(effect.name for effect in self.expected if effect.verb != Verb.KEEP)

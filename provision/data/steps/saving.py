@@ -51,7 +51,9 @@ class BackupRun:
     """One backup, and what its steps have achieved.
 
     Attributes:
-        missing, failed_dumps: what it lacks, each with the reason.
+        missing: the data and images that it lacks, each with the reason.
+        other_gaps: the same for dumps and for a swarm's state that Docker cannot restore. No
+            earlier backup would give a better rebuild for lack of these.
         identity: its ID, once its index is stored.
         dump_timeout: seconds after which a dump is ended, or None.
         earlier: restic's rows of this cluster's earlier backups, the oldest first.
@@ -62,7 +64,7 @@ class BackupRun:
     token: str = field(default_factory=lambda: secrets.token_hex(8))
     parts: list[Part] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
-    failed_dumps: list[str] = field(default_factory=list)
+    other_gaps: list[str] = field(default_factory=list)
     identity: str = ""
     started: datetime | None = None
     dump_timeout: float | None = None
@@ -74,7 +76,7 @@ class BackupRun:
 
     @property
     def failures(self) -> list[str]:
-        return [*self.missing, *self.failed_dumps]
+        return [*self.missing, *self.other_gaps]
 
     def store(self, name: str, tags: Sequence[str], source: Any) -> str:
         self.started = self.started or datetime.now(UTC)
@@ -171,7 +173,7 @@ class SaveDump(Step[BackupRun]):
             dump = replace(dump, pipefail=False)
             error = backup.add(part, partial(dump.write, cluster, progress))
         if error:
-            backup.failed_dumps.append(f"the dump of {self.service}: {error.message}")
+            backup.other_gaps.append(f"the dump of {self.service}: {error.message}")
 
 
 @dataclass(frozen=True)
@@ -247,8 +249,8 @@ class SaveIndex(Step[BackupRun]):
         operation, cluster = backup.operation, backup.operation.cluster
         root = cluster.store.directory
         for item in self.items:
-            if item.result is Result.MISSING:
-                lines = backup.failed_dumps if item.kind == "dump" else backup.missing
+            if item.is_gap:
+                lines = backup.other_gaps if item.kind in ("dump", "swarm") else backup.missing
                 lines.append(f"{item}: {item.reason}")
         operation.progress("saving the swarm" + (" and Consul" if cluster.has_consul else ""))
         with tempfile.TemporaryFile(dir=root) as file:

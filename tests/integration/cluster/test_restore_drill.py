@@ -147,9 +147,9 @@ def test_the_originals_services_reach_this_machine(site):
         call = f"while :; do timeout 2 wget -qO- http://{address}/{network}; sleep 1; done"
         first.run(f"{create} caller-{network} --network {network} {IMAGE} sh -c '{call}'")
     eventually(lambda: site.outside.calls == {"/bridge", "/host"}, "both services call")
-    last.run(f"docker create --name plain -v unsaved:/files {IMAGE} true")
-    last.run(f"docker run --rm -v unsaved:/files {IMAGE} touch /files/row")
-    cli.run("cluster", "backup")
+    last.run(f"docker create --name plain -v own:/files {IMAGE} true")
+    last.run(f"docker run --rm -v own:/files {IMAGE} touch /files/row")
+    assert f"saving own on {last.name}" in cli.run("cluster", "backup").stdout
     first.run("docker service rm caller-bridge caller-host")
     eventually(
         lambda: not any(s.run("docker ps -qf name=caller") for s in site.servers),
@@ -232,4 +232,4 @@ def test_the_next_drill_removes_that_copy_passes_and_changes_nothing(site):
         report["backup"],
         report["not_saved"],
     )
-    assert any(line.startswith("volume unsaved of plain") for line in report["not_saved"])
+    assert not any(line.startswith("volume ") for line in report["not_saved"])

@@ -3,6 +3,7 @@
 import subprocess
 import sys
 
+from tests.integration.backup_password import password_file
 from tests.integration.faults import incidents, scripts
 from tests.integration.faults.aging import age_files, age_swarm
 from tests.integration.faults.incidents import RESTART_DOCKER, follow_last_line
@@ -59,7 +60,7 @@ def expired_worker(cluster):
 
 
 def damaged_only_log(cluster):
-    cluster("swarm backup swarm.tar.gz")
+    cluster(f"swarm backup swarm.tar.gz --vault-password-file {password_file(cluster.folder)}")
     cluster.sh(
         1,
         """
@@ -75,19 +76,21 @@ def damaged_only_log(cluster):
 def restore_swarm(cluster):
     assert "you have to decide" in cluster("bootstrap swarm", expect=1)
     cluster.choose("set its state aside")
-    cluster("swarm restore swarm.tar.gz --yes")
+    cluster(
+        f"swarm restore swarm.tar.gz --yes --vault-password-file {password_file(cluster.folder)}"
+    )
     assert cluster.sh(1, "ls /var/lib/docker/swarm.damaged/raft")
 
 
 def damaged_only_consul(cluster):
-    cluster("consul backup consul.snap")
+    cluster(f"consul backup consul.snap --password-file {password_file(cluster.folder)}")
     cluster.sh(1, cut(scripts.CONSUL_LOG))
 
 
 def restore_consul(cluster):
     cluster.choose("set its state aside")
     cluster("bootstrap")
-    cluster("consul restore consul.snap --yes")
+    cluster(f"consul restore consul.snap --yes --password-file {password_file(cluster.folder)}")
 
 
 def unknown_setting(cluster):

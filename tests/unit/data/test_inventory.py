@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from provision.data.contents import Item, Part, Result
-from provision.data.inventory import retention, silent_nodes
+from provision.data.inventory import retention
 from provision.data.inventory.images import LABEL, account_images
 from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.inventory.retention import Key
@@ -26,6 +26,7 @@ from tests.unit.plain_swarm import (
 )
 
 INCLUDED = {"provision.backup": "/d"}
+SHARED = {"provision.data": "shared"}
 UNREADABLE = {"is_local": False, "path": "unreadable: denied"}
 NFS, TMPFS = {"is_local": False, "path": "nfs"}, {"is_local": False, "path": "tmpfs"}
 EMPTY = {"is_empty": True}
@@ -48,7 +49,9 @@ def table(swarm, **facts):
         ("v:/d:ro", DISPOSABLE, {}, "saved: read-only"),
         ("v:/d", {}, UNREADABLE, "missing: unreadable: denied"),
         ("v:/d", {}, NFS, "not saved: not on the node's disk (nfs)"),
-        ("v:/d", {}, TMPFS, "not saved: not on the node's disk (tmpfs)"),
+        ("v:/d", {}, TMPFS, "skipped: it is only in memory"),
+        ("v:/d", SHARED, NFS, "skipped: not on the node's disk (nfs), and labeled"),
+        ("v:/d", {"provision.dump": "x"}, NFS, "skipped: not on the node's disk (nfs); the dump"),
         ("v:/d", INCLUDED, NFS, "missing: not on the node's disk"),
         ("v:/d:ro", {}, EMPTY, "skipped: empty"),
         ("/srv/d:/d:ro", {}, EMPTY, "saved: read-only"),
@@ -62,9 +65,13 @@ def table(swarm, **facts):
         ("/var/log/app:/d", INCLUDED, {}, "saved: "),
         ("/usr/share/site:/d", {}, {}, "not saved: it also has files of the host's"),
         ("/usr/share/site:/d", {}, EMPTY, "skipped: the host's own system"),
+        ("/usr/share/zoneinfo:/d", {}, {}, "skipped: the host's own system"),
+        ("/etc/ssl/certs:/d", {}, {}, "skipped: the host's own system"),
+        ("/home/ann:/d", {}, {}, "not saved: it also has files of the host's"),
         ("/usr/share/site:/d:ro", {}, {}, "skipped: the host's own system"),
         (":/d", {}, {}, "not saved: each task gets a new one"),
         (":/d", {}, EMPTY, "skipped: each task gets a new one"),
+        (":/tmp", {}, {}, "skipped: each task gets a new one"),
         (":/d", INCLUDED, EMPTY, "missing: each task gets a new one"),
         (":/d:ro", {}, {}, "saved: read-only"),
         (f"{ANONYMOUS}:/d", {}, {}, "saved: "),
@@ -82,8 +89,8 @@ def test_each_mount_of_a_service_is_saved_or_has_a_reason(mounted, labels, copy,
 @pytest.mark.parametrize(
     ("labels", "copy", "verdict"),
     [
-        ({}, {}, "skipped: unused, and of no stack"),
-        ({}, TMPFS, "skipped: empty"),
+        ({}, {}, "saved: no service uses it here"),
+        ({}, TMPFS, "skipped: it is only in memory"),
         ({}, NFS, "not saved: not on the node's disk"),
         ({}, UNREADABLE, "not saved: unreadable"),
         (OF_STACK, {}, "saved: no service uses it here"),
@@ -99,13 +106,13 @@ def test_an_unused_volume_is_judged_by_its_labels(labels, copy, verdict):
 
 
 def test_unused_data_is_saved_if_a_project_a_release_or_a_home_of_its_node_knows_it():
-    swarm = PlainSwarm().put("a", f"{FOLDERS}/st/d").put("a", "released")
-    swarm.record("st_gone", "b", "recorded").put("bc", "recorded")  # Its mark is lost.
-    assert table(swarm, earlier=[spec("st_old", "released:/d")]) == {
+    swarm = PlainSwarm().put("a", f"{FOLDERS}/st/d").put("a", "/released")
+    swarm.record("st_gone", "b", "/recorded").put("bc", "/recorded")  # Its mark is lost.
+    assert table(swarm, earlier=[spec("st_old", "/released:/d")]) == {
         ("a", f"{FOLDERS}/st/d"): "saved: no service uses it here",
-        ("a", "released"): "saved: no service uses it here",
-        ("b", "recorded"): "saved: no service uses it here",
-        ("c", "recorded"): "skipped: unused, and of no stack",
+        ("a", "/released"): "saved: no service uses it here",
+        ("b", "/recorded"): "saved: no service uses it here",
+        ("c", "/recorded"): "skipped: unused, and of no stack",
     }
 
 
@@ -115,7 +122,7 @@ def test_unused_data_is_saved_if_a_project_a_release_or_a_home_of_its_node_knows
         ("token", True, False, "outdated: the home is a"),
         ("", True, False, "saved: no service uses it here"),
         ("token", False, False, "saved: no service uses it here"),
-        ("token", True, True, "saved: no service uses it here"),
+        ("token", True, True, "saved: "),
     ],
 )
 def test_a_copy_beside_a_home_is_left_out_only_if_it_is_proven_to_be_outdated(
@@ -126,7 +133,7 @@ def test_a_copy_beside_a_home_is_left_out_only_if_it_is_proven_to_be_outdated(
     if is_mounted:
         swarm.start("tool", "b", "v:/d")
     assert table(swarm)["b", "v"] == verdict
-    assert table(swarm.put("a", "v"))["b", "v"] == "saved: no service uses it here"
+    assert table(swarm.put("a", "v"))["b", "v"].startswith("saved: ")
 
 
 def test_the_home_of_a_removed_service_is_saved_even_while_it_is_empty():
@@ -145,11 +152,11 @@ def test_plain_containers_count_as_writers_only_where_no_service_writes():
     items = account(swarm.put("a", "/srv/empty", **EMPTY).for_data())
     assert {item.name: (item.result, item.users) for item in items} == {
         "cache": (Result.DISPOSABLE, {"st_cache": True, "tool": True}),
-        "own": (Result.UNPROTECTED, {"stopped": True}),
+        "own": (Result.SAVED, {"stopped": True}),
         "tmp": (Result.DISPOSABLE, {"reader": False, "scratch": True}),
         "kept": (Result.SAVED, {"wanted": True}),
-        "left": (Result.SKIPPED, {}),
-        "/srv/empty": (Result.SKIPPED, {"idle": True}),
+        "left": (Result.SAVED, {}),
+        "/srv/empty": (Result.SAVED, {"idle": True}),
     }
 
 
@@ -173,7 +180,8 @@ def test_data_is_missing_where_a_home_has_lost_it_or_a_node_that_may_have_it_is_
     swarm.run(spec("st_near", "near:/d", replicas="Global", where=["node.id==a"]))
     del swarm.copies["a"]["deleted"]
     items = account(swarm.drain("c").silence("bc").for_data())
-    assert sorted((i.node, i.name, i.reason) for i in items if i.result == Result.MISSING) == [
+    missing = [item for item in items if item.result == Result.MISSING]
+    assert sorted((i.node, i.name, i.reason) for i in missing if i.kind != "node") == [
         (
             "a",
             "lost",
@@ -182,7 +190,7 @@ def test_data_is_missing_where_a_home_has_lost_it_or_a_node_that_may_have_it_is_
         ("b", "log", "that node does not answer"),
         ("b", "old", "that node does not answer"),
     ]
-    assert [item.name for item in items if item.kind == "node"] == ["b", "c"]
+    assert [item.name for item in missing if item.kind == "node"] == ["b", "c"]
     assert [item.name for item in items].count("lost") == 1
 
 
@@ -192,38 +200,6 @@ def test_a_label_that_names_no_mount_of_a_running_task_fails_the_backup():
     swarm.run(spec("st_off", replicas=0, labels=INCLUDED), "a", "shutdown")
     missing = [item for item in account(swarm.for_data()) if item.result == Result.MISSING]
     assert [(item.name, item.users) for item in missing] == [("/d", {"st_typo": True})]
-
-
-@pytest.mark.parametrize(
-    ("node", "service", "result", "known", "is_excused"),
-    [
-        ("b", "st_log", Result.MISSING, (), True),
-        ("b", "st_log", Result.MISSING, [("b", "st_log")], False),
-        ("b", "st_log", Result.SAVED, (), False),
-        ("a", "st_log", Result.MISSING, (), False),
-        ("c", "st_log", Result.MISSING, (), False),
-        ("c", "st_db", Result.MISSING, (), False),
-    ],
-)
-def test_a_silent_node_fails_a_backup_only_if_it_is_known_to_have_had_the_data(
-    node, service, result, known, is_excused
-):
-    swarm = PlainSwarm().run(spec("st_log", "v:/d", replicas="Global"), "c")
-    swarm.house(spec("st_db", "w:/d"), "c", state="").run(spec("st_web"), "b").silence("bc")
-    item = Item("volume", "v", node, {service: True}, result)
-    judged = silent_nodes.judged(swarm.for_data(), item, known)
-    assert judged.result == (Result.UNPROTECTED if is_excused else result)
-
-
-def test_a_backup_shows_only_the_writers_of_saved_and_missing_data():
-    items = [
-        Item("volume", "v", "a", {"writer": True, "reader": False}, Result.SAVED),
-        Item("folder", "/f", "b", {"lost": True}, Result.MISSING),
-        Item("volume", "w", "a", {"cache": True}, Result.DISPOSABLE),
-        Item("dump", "d", "a", {"dumped": True}, Result.SAVED),
-    ]
-    backup = SimpleNamespace(items=lambda: items)
-    assert silent_nodes.known_data(backup) == {("a", "writer"), ("b", "lost")}
 
 
 def test_images_are_saved_from_a_manager_or_from_each_worker_unless_a_public_registry_has_them():
@@ -256,7 +232,7 @@ def steps_of(swarm, **facts):
     return plan_backup(snapshot, inventory(snapshot))
 
 
-def test_a_dump_is_missing_only_if_its_service_should_run():
+def test_a_dump_is_missing_if_its_service_has_no_task():
     swarm, dumped = PlainSwarm(), {"provision.dump": "pg_dump"}
     swarm.run(spec("st_web"), "a").run(spec("st_up", labels=dumped), "b")
     swarm.run(spec("st_down", labels=dumped), "c", "failed")
@@ -264,7 +240,7 @@ def test_a_dump_is_missing_only_if_its_service_should_run():
     dumps = [item for item in inventory(swarm.for_data()) if item.kind == "dump"]
     assert [(item.name, item.node, item.result) for item in dumps] == [
         ("st_down", "", Result.MISSING),
-        ("st_off", "", Result.UNPROTECTED),
+        ("st_off", "", Result.MISSING),
         ("st_up", "b", Result.SAVED),
     ]
 
@@ -357,19 +333,15 @@ def test_a_rebuild_creates_only_the_unsaved_local_folders_that_something_writes_
     assert index.folders == {"a": ["/srv/cache", "/var/log/app"]}
 
 
-def test_a_backup_warns_once_per_reason_and_of_each_silent_node():
+def test_a_backup_warns_once_per_reason_of_what_nothing_writes_to():
     items = [
         *(Item("volume", name, "a", {}, Result.UNPROTECTED, "why") for name in "vw"),
-        *(Item("node", name, "", {}, Result.UNPROTECTED, "silent") for name in "bc"),
         Item("volume", "x", "a", {}, Result.SKIPPED, READ_ONLY),
+        Item("volume", "y", "a", {"writer": True}, Result.UNPROTECTED, "why"),
     ]
-    (index,) = plan_backup(PlainSwarm().for_data(has_autolock=True), items)
-    assert index.notes == [
-        "warning: not saved: volume v on a and 1 more: why",
-        "warning: not saved: node b: silent",
-        "warning: not saved: node c: silent",
-        "warning: with autolock, a rebuild restores the data, but not the services",
-    ]
+    (index,) = plan_backup(PlainSwarm().for_data(), items)
+    assert index.notes == ["warning: not saved: volume v on a and 1 more: why"]
+    assert [item.name for item in items if item.is_gap] == ["y"]
 
 
 @pytest.mark.parametrize(

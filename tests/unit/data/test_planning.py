@@ -347,13 +347,13 @@ def test_the_home_of_a_removed_service_moves_but_starts_only_if_it_is_alone(swar
         ([":/lost"], [], {"state": "shutdown"}, False),
     ],
 )
-def test_a_restart_warns_of_anonymous_volumes_whose_files_matter(mounts, also, options, is_named):
+def test_a_restart_loses_anonymous_volumes_whose_files_matter(mounts, also, options, is_named):
     state = options.get("state", "running")
     swarm = PlainSwarm().house(spec("st_db", "v:/d", *mounts), "a", state, also)
     swarm.run(spec("st_other", ":/lost"), "b").put("b", ANONYMOUS).put("a", "/srv/other")
     swarm.put("a", ANONYMOUS, is_empty="is_empty" in options)
     (stop,) = only(home(swarm, "a", empty=True), Stop)
-    assert ["st_db has in /lost" in note for note in stop.notes] == [True] * is_named
+    assert [effect.name for effect in stop.effects() if effect.loses_data] == ["/lost"] * is_named
 
 
 def backup_of(*parts, items=()):

@@ -59,7 +59,7 @@ def test_a_backup_reports_how_much_of_the_images_it_has_copied(lab, monkeypatch)
 
 def test_a_backup_pauses_the_writers_of_its_data_and_restarts_nothing(shop):
     shop[2].start("helper", "data")
-    shop[2].start("unrelated", "other")
+    shop[2].start("unrelated", "other").labels["provision.data"] = "disposable"
     shop[2].start("reader", "data").mounts[0]["ReadOnly"] = True
     paused, rows, shop.is_busy = set(), set(), True
 
@@ -173,15 +173,16 @@ def test_retention_keeps_the_files_of_a_former_replica_even_on_a_silent_node(lab
     lab.deploy(db=DB | {"deploy": {"replicas": 1}})
     assert [task.machine for task in lab.running()] == [lab[2]]
     lab[3].write("var/lib/docker/volumes/data/provision-outdated", "")
-    for answers in (True, False):
-        lab[3].answers = answers
-        assert [last, back_up(lab, "--keep-last 1")[0]] == list(listed(lab))
+    assert [last, back_up(lab, "--keep-last 1")[0]] == list(listed(lab))
+    lab[3].answers = False
+    lab.run("cluster backup --keep-last 1", 1)
+    assert last in listed(lab)
 
 
 def test_consul_is_saved_through_another_server_while_the_first_is_down(unformed):
     unformed.form(managers=3, consul=True)
     unformed[1].power(on=False)
-    assert "Consul's data" not in unformed.run("cluster backup")
+    assert "Consul's data" not in unformed.run("cluster backup", 1)
     assert unformed.seen("consul save")
 
 
@@ -251,7 +252,7 @@ def test_retention_keeps_the_last_backup_of_an_image_in_use(lab):
     lab[3].images["db:1"] = "built here"
     lab.create_service("web")
     last, _ = back_up(lab)
-    lab[3].answers = False
+    del lab[3].images["db:1"]
     assert [last, back_up(lab, "--keep-last 1")[0]] == list(listed(lab))
 
 

@@ -88,9 +88,12 @@ def test_it_notices_a_volume_of_the_image_whose_files_are_not_kept(lab, disable,
 
 def test_it_notices_an_anonymous_volume_that_a_move_drops(lab, disable):
     lab.push("db:1", "first /cache")
-    lab.deploy(db=DB)
+    lab.create_service("shop_db", "data")
+    disable("data.observe._with_names", lambda snapshot, _: snapshot)
     disable("data.planning.restarts._lost_anonymous_volumes", lambda *_: {})
-    require_noticed(lab, MOVE, "until Swarm deletes that anonymous volume")
+    require_noticed(
+        lab, "cluster home shop_db --move --node 1", "until Swarm deletes that anonymous volume"
+    )
 
 
 def test_it_notices_a_folder_below_dockers_own_that_gets_no_home(lab, disable):

@@ -49,12 +49,14 @@ def test_every_mount_has_a_result(unformed, monkeypatch):
         results.setdefault(text.partition(":")[0], []).append(re.sub("[0-9a-f]{12}", "ID", name))
     assert {result: " ".join(sorted(names)) for result, names in results.items()} == {
         "saved": "/srv/certs /srv/photos /srv/provision-stacks/old/data /var/log/app labeled left "
-        "uploads",
+        "plain stray uploads",
         "disposable": "cache",
-        "skipped": "/ /etc/ssh /var/log/web stray",
-        "not saved": "/srv/films ID db:1 nas plain",
+        "skipped": "/ /etc/ssh /var/log/web",
+        "not saved": "/srv/films ID db:1 nas",
     }
-    assert lab.run("cluster backup").count("warning: not saved") == 5
+    warnings, _, error = lab.run("cluster backup", 1).partition("lacks:")
+    assert warnings.count("warning: not saved") == 2
+    assert error.count(" of shop_web ") == 2
 
 
 @pytest.mark.parametrize("target", ["/host", "/misspelled"])
@@ -63,12 +65,12 @@ def test_a_label_that_cannot_be_obeyed_fails_the_backup(lab, target):
     assert "of shop_db" in lab.run("cluster backup", 1).partition("lacks:")[2]
 
 
-def test_a_silent_node_fails_the_backup_if_a_service_may_have_data_there(lab):
+def test_a_silent_node_fails_the_backup_because_it_may_have_any_data(lab):
     lab.deploy(web=DB | {"deploy": {"replicas": 2}})
     lab[3].power(on=False)
     assert "data of shop_web on lab-node-3" in lab.run("cluster backup", 1)
     lab[3].entry["Availability"] = "drain"
-    assert "not saved: node lab-node-3" in lab.run("cluster backup")
+    assert "node lab-node-3: it does not answer" in lab.run("cluster backup", 1)
 
 
 def test_images_are_saved_unless_a_public_registry_has_them(lab):

@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from provision.agent.docker import service_state
-from provision.cluster.nodes.data import repository_disks
 from provision.cluster.nodes.data.last_backup import LastBackup, publish, record
 from provision.cluster.steps.operation import Operation
 from provision.data.restic import Repository, RepositoryError, needs_creation
@@ -84,57 +83,22 @@ def test_failures_to_record_a_backup_are_warnings(lab, operation, exported, caps
     assert "on any node" in capsys.readouterr().out
 
 
-@pytest.fixture
-def mount(tmp_path, monkeypatch):
-    """Return a function that sets the mount points of this machine."""
-    monkeypatch.setattr(repository_disks, "MOUNTS", tmp_path / "mounts")
-    monkeypatch.setattr(repository_disks, "FSTAB", tmp_path / "fstab")
-
-    def set_mounts(*folders, table="mounts"):
-        points = (str(folder).replace(" ", r"\040") for folder in ("/", *folders))
-        (tmp_path / table).write_text("".join(f"disk {point} ext4 rw 0 0\n" for point in points))
-
-    return set_mounts
-
-
-def test_no_repository_is_created_again_while_its_disk_is_away(lab, operation, tmp_path, mount):
-    disk = tmp_path / "my disk"
-    disk.mkdir()
-    (tmp_path / "link").symlink_to(disk / "odd")
-    mount(disk)
-    record(operation, f"{disk}/odd", is_complete=False)
-    record(operation, f"{disk}/even", is_complete=True)
-    mount()
-    for folder in (disk / "odd", disk / "even", tmp_path / "link"):
-        repository = Repository(str(folder), "password")
-        with pytest.raises(RepositoryError, match=r"no disk is mounted on .*my disk"):
+def test_only_a_repository_that_was_never_used_is_created_unasked(lab, operation, tmp_path):
+    (tmp_path / "link").symlink_to(tmp_path / "odd")
+    record(operation, f"{tmp_path}/odd", is_complete=False)
+    record(operation, f"local:{tmp_path}/even/", is_complete=True)
+    for name in ("odd", "even", "link"):
+        repository = Repository(str(tmp_path / name), "password")
+        with pytest.raises(RepositoryError, match="has vanished"):
             needs_creation(repository, lab.store)
-    assert needs_creation(repository, lab.store, init=True)
+        assert needs_creation(repository, lab.store, init=True)
     assert needs_creation(Repository(str(tmp_path / "new"), "password"), lab.store)
-    mount(disk)  # another disk of a rotation
-    lines = []
-    assert needs_creation(Repository(f"{disk}/odd", "password", lines.append), lab.store)
-    assert "has vanished" in lines[0]
 
 
-def test_the_disk_of_an_earlier_releases_backup_is_found_in_fstab(lab, operation, tmp_path, mount):
-    LastBackup("1970-01-01T01:00:00+00:00", f"local:{tmp_path}/disk/old/").write(lab.store)
-    repository = Repository(f"{tmp_path}/disk/old", "password")
-    mount()
-    assert needs_creation(repository, lab.store)
-    mount(tmp_path / "disk", table="fstab")
-    with pytest.raises(RepositoryError, match="no disk is mounted"):
-        needs_creation(repository, lab.store)
-    record(operation, repository.location, is_complete=True)  # as after --init
-    assert needs_creation(repository, lab.store)
-
-
-def test_a_backup_writes_nothing_to_an_empty_mount_point(lab, repository, tmp_path, mount):
+def test_a_backup_writes_nothing_where_its_repository_has_vanished(lab, repository, tmp_path):
     disk = tmp_path / "disk"
     shutil.copytree(repository.location, disk / "lab")
-    mount(disk)
     lab.run(f"cluster backup -r '{disk}/lab'")
     shutil.rmtree(disk / "lab")
-    mount()
-    lab.refuse(f"cluster backup -r '{disk}/lab'", "no disk is mounted", 1)
+    lab.refuse(f"cluster backup -r '{disk}/lab'", "add --init", 1)
     assert not list(disk.iterdir())

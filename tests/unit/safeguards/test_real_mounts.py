@@ -276,7 +276,7 @@ def test_a_running_service_keeps_such_a_volume_unless_its_image_fills_it(
         earlier.setattr("provision.stacks.planning.volumes.is_above_data", lambda *_: False)
         lab.deploy(db=service)
     put(lab, "/app")
-    assert ("not saved" in backup_table(lab).values()) == is_filled
+    assert ("skipped" in backup_table(lab).values()) == is_filled
     assert ("in /app are lost" in lab.deploy(db=service | EDITED)) == is_filled
     assert ("precious" in seen(lab, target="/app")) != is_filled
 
@@ -284,7 +284,7 @@ def test_a_running_service_keeps_such_a_volume_unless_its_image_fills_it(
 def test_each_command_that_drops_the_files_of_another_volume_of_the_image_says_so(lab):
     lab.push("db:1", "first /cache")
     lab.deploy(db=DB)
-    for line in (lab.compose(db=DB | EDITED), "deploy rollback shop", MOVE):
+    for line in (lab.compose(db=DB | EDITED), "deploy rollback shop"):
         put(lab, "/cache")
         assert "has in /cache are lost" in lab.run(line)
     put(lab, "/cache")

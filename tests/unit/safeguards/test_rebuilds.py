@@ -72,7 +72,7 @@ def test_a_copy_leaves_the_original_alone(shop):
     )
     backup = shop.run("cluster backup").partition("saved backup ")[2][:8]
     original = shop.swarm.dump()
-    shop.run(f"--cluster copy {REBUILD} --backup {backup}")
+    shop.run(f"--cluster copy {REBUILD} --backup {backup} --start-services")
     rows = {task.machine.name: task.machine.rows("data") for task in shop.running()}
     assert rows == dict.fromkeys(["lab-node-2", "copy-node-2"], shop.written["data"])
     assert shop.swarm.dump() == original
@@ -92,8 +92,8 @@ def test_the_data_of_a_locked_swarm_returns_and_present_files_are_kept(shop):
     with shop.at(" unpack"):
         shop.run(REBUILD, 1)
     shop.refuse("bootstrap", "is not finished")
-    output = shop.run(REBUILD)
-    assert "have to be deployed again" in output
+    output = shop.run(REBUILD, 1)
+    assert "but without its services, because Docker cannot" in output
     assert "renamed, if it has files" in output
     assert "newer" in shop[2].renamed_rows("data")
     shop.deploy(db=DB)
@@ -134,7 +134,7 @@ def test_replicas_return_to_their_data_with_what_they_need_to_start(lab):
     }
     lab.deploy(web=web, proxy=proxy)
     backup = lab.run("cluster backup").partition("saved backup ")[2][:8]
-    line = f"--cluster copy {REBUILD} --backup {backup}"
+    line = f"--cluster copy {REBUILD} --backup {backup} --start-services"
     with lab.at("copy-node-1 POST /swarm/init"):
         lab.run(line, 1)
     first = lab.machines["copy-node-1"]
@@ -151,7 +151,8 @@ def test_a_rebuild_names_a_job_that_keeps_its_old_host(lab):
         migrate={"image": "job:1", "deploy": {"mode": "replicated-job", "placement": placement}}
     )
     backup = lab.run("cluster backup").partition("saved backup ")[2][:8]
-    output = " ".join(lab.run(f"--cluster copy {REBUILD} --backup {backup}").split())
+    line = f"--cluster copy {REBUILD} --backup {backup} --start-services"
+    output = " ".join(lab.run(line).split())
     assert "the job shop_migrate still names lab-node-1" in output
     assert lab.starts.count("shop_migrate") == 1
 
@@ -169,11 +170,15 @@ def test_a_rebuild_fails_for_a_service_that_ran_and_cannot_start(shop):
     assert shop.place("shop_db") == 2
 
 
-def test_a_rebuild_names_what_was_not_saved_in_its_plan_and_in_the_end(shop):
-    shop[2].start("plain", "own")
+def test_a_rebuild_names_what_was_not_saved_in_its_plan_and_in_the_end(shop, monkeypatch):
+    monkeypatch.setattr("provision.data.inventory.mounts.READ_ONLY_LIMIT", -1)
+    shop[2].put("/srv/films", "film")
+    shop[2].start("plain", "own").mounts = [
+        {"Type": "bind", "Source": "/srv/films", "ReadOnly": True}
+    ]
     shop.run("cluster backup")
     shop.run("down --yes --delete-volumes")
-    item = "volume own of plain on lab-node-2"
+    item = "folder /srv/films of plain on lab-node-2"
     assert shop.run(REBUILD).count(f"warning: not saved, and so not restored: {item}") == 2
     assert item in str(LastBackup.read(shop.store))
 

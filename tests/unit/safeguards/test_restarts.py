@@ -8,7 +8,8 @@ import pytest
 
 from provision.access.homes import constraints
 from provision.cluster.commands.consul import restore_in_rebuild
-from provision.cluster.steps.operation import ConsulOperation, Operation
+from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
+from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.swarm import install, restart
 from provision.errors import MachineError
 from provision.verify.checks import consul
@@ -170,7 +171,8 @@ def test_a_restored_swarm_starts_each_service_with_its_data(shop):
 
 def test_a_locked_backup_of_the_swarm_is_refused(lab):
     lab[1].write(CERTIFICATE.replace(".crt", ".key"), "ENCRYPTED PRIVATE KEY")
-    lab.run("swarm backup file")
+    with SwarmOperation.open(lab.store.root, "lab", progress=print) as operation:
+        swarm_backup.save(operation, Path("file"))  # as `swarm backup` did in earlier releases
     lab.refuse("swarm restore file --yes", "autolock")
 
 

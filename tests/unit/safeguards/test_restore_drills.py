@@ -170,7 +170,7 @@ def test_what_a_backup_left_out_is_named_wherever_the_backup_is(saved):
     assert "not saved" not in saved.run("cluster backups")
     saved[1].path("shared").mkdir(parents=True)
     saved[1].volume_options["shared"] = {"type": "nfs", "device": ":/export"}
-    saved.deploy(db=DB | {"volumes": ["data:/data", "shared:/shared"]})
+    saved.deploy(db=DB | {"volumes": ["data:/data", "shared:/shared:ro"]})
     item = "volume shared of shop_db on lab-node-1"
     assert f"not saved: {item}" in saved.run("cluster backup")
 
@@ -189,6 +189,16 @@ def test_what_a_backup_left_out_is_named_wherever_the_backup_is(saved):
     warning = f"warning: not saved, and so not restored: {item}"
     assert warning in saved.run("cluster restore --service shop_db --yes")
     assert warning not in saved.run("cluster restore --volume data --yes")
+
+
+def test_a_drill_fails_for_written_data_that_an_earlier_release_left_out(saved, monkeypatch):
+    saved[1].path("nas").mkdir(parents=True)
+    saved[1].volume_options["nas"] = {"type": "nfs", "device": ":/export"}
+    saved.deploy(db=DB | {"volumes": ["data:/data", "nas:/nas"]})
+    with monkeypatch.context() as earlier:
+        earlier.setattr("provision.data.contents.Item.is_gap", False)
+        saved.run("cluster backup")
+    assert "volume nas of shop_db" in saved.run(DRILL, 2).partition(f"FAIL  {drill.COMPLETE}")[2]
 
 
 def test_a_service_that_does_not_start_fails_the_drill_unless_it_is_ignored(saved, monkeypatch):

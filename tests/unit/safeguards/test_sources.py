@@ -126,7 +126,8 @@ def test_only_a_disk_is_moved(lab, source):
 @pytest.mark.usefixtures("repository")
 def test_a_backup_saves_a_disk_and_names_all_else(lab, source):
     result = table(lab)[source.name, str(source.node)]
-    assert result.partition(":")[0] == ("saved" if source.kind == sources.DISK else "not saved")
+    expected = {sources.DISK: "saved", sources.MEMORY: "skipped"}.get(source.kind, "not saved")
+    assert result.partition(":")[0] == ("skipped" if source.labels else expected)
 
 
 def test_status_accepts_each_source(lab, source):

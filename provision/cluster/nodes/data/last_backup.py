@@ -12,7 +12,6 @@ from typing import Any
 
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.cluster.disks import write_record
-from provision.cluster.nodes.data import repository_disks
 from provision.cluster.steps.operation import Operation
 from provision.errors import ProvisionError
 from provision.machines.store import ClusterStore
@@ -93,7 +92,6 @@ def record(
     try:
         repositories = sorted({*used_repositories(store), repository})
         store.write_file(store.directory / _REPOSITORIES, json.dumps(repositories))
-        repository_disks.remember(store, repository)
         if is_complete:
             LastBackup(now.isoformat(timespec="seconds"), repository, not_saved).write(store)
     except (OSError, ProvisionError) as error:

@@ -13,10 +13,12 @@ import pytest
 import yaml
 
 from provision.cluster.cluster import with_new_secrets
+from provision.inventory.vault import Vault
 from provision.resources import resource
 from provision.verify.checks import consul_api, consul_catalog
 from provision.verify.checks.base import ClusterView
 from provision.waiting import attempts
+from tests.integration.backup_password import PASSWORD, password_file
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.consul.queries import assert_consul_is_healthy, kv
 from tests.integration.command_line import changes
@@ -41,16 +43,17 @@ def services(lab: CommandLine) -> str:
 
 def test_restoring_a_snapshot_recovers_deleted_keys(lab: CommandLine) -> None:
     file = lab.folder / "kept.snap"
-    output = lab.run("consul", "backup", str(file)).stdout
+    password = ("--password-file", password_file(lab.folder))
+    output = lab.run("consul", "backup", str(file), *password).stdout
     assert "Index" in output
     assert file.stat().st_mode & 0o077 == 0
     kv(lab, "delete", "kept")
     broken = lab.folder / "broken.snap"
-    broken.write_bytes(file.read_bytes()[:-100])
+    broken.write_bytes(Vault({"default": PASSWORD}).decrypt_bytes(file.read_bytes())[:-100])
     lab.run("consul", "restore", "--yes", str(broken), expect=1)
     kv(lab, "get", "kept", expect=1)
     client = lab.on(4, "pidof consul")
-    lab.run("consul", "restore", "--yes", str(file))
+    lab.run("consul", "restore", "--yes", str(file), *password)
     assert lab.on(4, "pidof consul") == client
     assert kv(lab, "get", "kept") == "before"
 
@@ -95,7 +98,8 @@ def test_a_new_cluster_restores_the_snapshot_of_another(
 ) -> None:
     register(view, Node="external", Address="192.0.2.1", Service={"Service": "billing"})
     file = lab.folder / "moved.snap"
-    lab.run("consul", "backup", str(file))
+    password = ("--password-file", password_file(lab.folder))
+    lab.run("consul", "backup", str(file), *password)
     for number in range(1, 5):
         lab.on(number, "systemctl stop consul; rm -rf /var/lib/consul/* /etc/consul.d/*")
     (lab.state / "group_vars" / "all" / "secrets.yml").write_text(
@@ -104,7 +108,7 @@ def test_a_new_cluster_restores_the_snapshot_of_another(
     lab.run("bootstrap", "consul")
     kv(lab, "get", "kept", expect=1)
     client = lab.on(4, "pidof consul")
-    lab.run("consul", "restore", "--yes", str(file))
+    lab.run("consul", "restore", "--yes", str(file), *password)
     assert lab.on(4, "pidof consul") != client
     assert kv(lab, "get", "kept") == "before"
     assert_consul_is_healthy(lab)

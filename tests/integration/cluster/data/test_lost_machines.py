@@ -107,7 +107,7 @@ def test_a_backup_is_rebuilt_on_a_server_under_another_name(shop, customer, tmp_
     copy = Shop(shop.folder, f"{shop.cluster}-copy")
     with network_lab(tmp_path_factory.mktemp("servers")) as lab:
         server = lab.servers[0]
-        copy(f"cluster restore --yes --backup {backup}", f"root@{server.address}")
+        copy(f"cluster restore --yes --start-services --backup {backup}", f"root@{server.address}")
         client = database.Customer(lambda: {server.name: server.address})
         client.acknowledged = saved
         with client:

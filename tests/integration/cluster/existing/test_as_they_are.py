@@ -21,6 +21,7 @@ from provision.errors import UsageError
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 from tests import data_keepers
+from tests.integration.backup_password import password_file
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks.lab import LabServer, network_lab
@@ -239,7 +240,8 @@ def test_consul_is_found_outside_the_path_of_the_login(site: Site) -> None:
     target = "/usr/local/bin/consul"
     with changed(site.first, move(path, target), move(target, path)):
         assert FQDN in site.cli.run("consul", "members").stdout
-        site.cli.run("consul", "backup", "consul.snap")
+        password = password_file(site.cli.folder)
+        site.cli.run("consul", "backup", "consul.snap", "--password-file", password)
         site.cli.run("status")
     # The program's file is now newer than its process, so the agent restarts.
     assert changes(site.cli.run("bootstrap", "consul").stdout) == 1

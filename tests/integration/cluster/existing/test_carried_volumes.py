@@ -15,6 +15,7 @@ from functools import partial
 import pytest
 
 from tests.data_keepers import IMAGE, create_writer, lines_written, run_writer, writer_node
+from tests.integration.backup_password import password_file
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import created_cluster
 from tests.waiting import eventually
@@ -158,20 +159,22 @@ def test_a_killed_replace_ends_with_the_same_volumes_on_the_new_machine(lab: Com
 
 
 def test_restore_recognizes_a_consul_snapshot(lab: CommandLine) -> None:
-    lab.run("consul", "backup", "a.snap")
-    refused = lab.run("swarm", "restore", "a.snap", "--yes", expect=2).stderr
+    lab.run("consul", "backup", "a.snap", "--password-file", password_file(lab.folder))
+    password = ("--vault-password-file", password_file(lab.folder))
+    refused = lab.run("swarm", "restore", "a.snap", "--yes", *password, expect=2).stderr
     assert "this is a Consul snapshot" in refused
     assert "compromised" not in refused
 
 
 def test_restore_starts_a_task_on_the_node_with_its_data(lab: CommandLine) -> None:
     engine = lab.on(1, "pidof dockerd")
-    lab.run("swarm", "backup", "s.tar.gz")
+    password = ("--vault-password-file", password_file(lab.folder))
+    lab.run("swarm", "backup", "s.tar.gz", *password)
     assert lab.on(1, "pidof dockerd") == engine
     for number in (2, 1):
         lab.on(number, "docker swarm leave --force")
     lines = lines_written(partial(lab.on, 2), "db")
-    output = lab.run("swarm", "restore", "s.tar.gz", "--yes").stdout
+    output = lab.run("swarm", "restore", "s.tar.gz", "--yes", *password).stdout
     assert f"service db runs with its data on {lab.node(2)}" in output
     assert_db_continues(lab, lines)
     rows = json.loads(lab.run("node", "ls", "--json").stdout)

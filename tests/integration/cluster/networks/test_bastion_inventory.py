@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.inventory.vault import Vault
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks import clients
@@ -72,10 +73,14 @@ def test_a_docker_context_uses_the_tunnel(cluster: CommandLine, first: str) -> N
     assert clients.engine_name(clients.exported(cluster, "env", "--context", first)) == first
 
 
-def test_backups_are_complete(cluster: CommandLine, tmp_path: Path) -> None:
+def test_backups_are_complete(
+    cluster: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PROVISION_PASSPHRASE", PASSWORD)
     assert "Index" in cluster.run("consul", "backup", str(tmp_path / "consul.snap")).stdout
     cluster.run("swarm", "backup", str(tmp_path / "swarm.tar.gz"))
-    names = subprocess.check_output(["tar", "-tf", tmp_path / "swarm.tar.gz"], text=True)
+    archive = Vault({"default": PASSWORD}).decrypt_bytes((tmp_path / "swarm.tar.gz").read_bytes())
+    names = subprocess.check_output(["tar", "-tzf", "-"], input=archive).decode()
     assert "swarm" in names
     cluster.wait_until_healthy()
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import io
+import tarfile
 from pathlib import Path
 
 import pytest
@@ -13,7 +15,7 @@ from tests.stored.recordings import DATA
 
 @pytest.mark.parametrize("file", sorted(DATA.glob("*/consul.snap")), ids=lambda f: f.parent.name)
 def test_a_snapshot_of_each_release_tells_its_origin(file: Path) -> None:
-    origin = origin_of(file)
+    origin = origin_of(file, file.read_bytes())
     assert origin.taken.year >= 2026
     assert list(origin.servers.values()) == ["10.213.77.11"]
     assert [name.endswith("-node-1") for name in origin.nodes] == [True]
@@ -23,7 +25,7 @@ def test_a_snapshot_of_each_release_tells_its_origin(file: Path) -> None:
 
 def test_a_backup_of_a_swarm_is_named_as_such() -> None:
     with pytest.raises(MachineError, match="is a backup of a swarm"):
-        origin_of(DATA / "ba4b41a" / "swarm.tar.gz")
+        origin_of(Path("file"), (DATA / "ba4b41a" / "swarm.tar.gz").read_bytes())
 
 
 @pytest.mark.parametrize("length", [0, 5, 200, 1000])
@@ -31,4 +33,14 @@ def test_a_truncated_snapshot_is_refused(tmp_path: Path, length: int) -> None:
     file = tmp_path / "short.snap"
     file.write_bytes((DATA / "ba4b41a" / "consul.snap").read_bytes()[:length])
     with pytest.raises(MachineError, match="is damaged, or is not a snapshot"):
-        origin_of(file)
+        origin_of(file, file.read_bytes())
+
+
+def test_a_snapshot_of_a_later_format_is_refused() -> None:
+    content, meta = io.BytesIO(), b'{"Version": 2}'
+    with tarfile.open(fileobj=content, mode="w:gz") as archive:
+        entry = tarfile.TarInfo("meta.json")
+        entry.size = len(meta)
+        archive.addfile(entry, io.BytesIO(meta))
+    with pytest.raises(MachineError, match="later version: format 2"):
+        origin_of(Path("file"), content.getvalue())

@@ -149,6 +149,7 @@ def test_a_manager_of_another_swarm_is_not_made_to_leave(operation):
 def about(monkeypatch):
     about = SimpleNamespace(locked=False, address="10.0.0.2", swarm="ours", node="n2")
     about.taken, about.engine, about.lines = "2026-01-01T00:00:00+00:00", "26", list
+    about.has_expired = False
     monkeypatch.setattr(restore.backup, "describe", lambda content: about)
     monkeypatch.setattr(restore, "look", lambda *arguments, parts: Survey())
     return about
