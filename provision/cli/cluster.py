@@ -74,8 +74,8 @@ def export_(
 
     With --for, FILE contains that person's SSH key and client certificate, and the cluster's
     secrets: Consul's gossip key and client certificate, the secret from which all its tokens are
-    derived, including the management token, and the swarm's unlock key. `provision cluster revoke
-    --rotate` revokes the person's keys and replaces Consul's secrets.
+    derived, including the management token, and the swarm's unlock key. `provision cluster revoke`
+    revokes the person's keys and replaces these secrets.
 
     Use - as FILE to write to standard output.
     """
@@ -295,32 +295,26 @@ def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
 @command.command("revoke")
 @click.option(
     "--rotate/--no-rotate",
-    default=None,
-    help="Replace Consul's tokens, certificates, and gossip key, which NAME knows. [default: ask]",
+    default=True,
+    help="Replace Consul's secrets and the unlock key, which NAME knows. [default: rotate]",
 )
 @click.argument("name")
 @common_options
 @click.pass_context
 @gated
-def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
+def revoke_(ctx: click.Context, /, name: str, rotate: bool) -> int:
     """Revoke a person's access to all nodes.
 
     Their SSH keys and client certificate stop working, and the swarm's join tokens are replaced.
     Docker restarts on one node at a time, together with its containers, because it does not
     support revocation lists.
 
-    NAME still knows Consul's secrets, unless you replace them with --rotate. After a rotation,
-    everybody else who has access needs a new export. --yes rotates, unless you add --no-rotate.
+    Consul's tokens, certificates and gossip key, and the swarm's unlock key are replaced too, so
+    everybody else who has access needs a new export. Use --no-rotate if NAME never used the access.
     """
     from provision.cluster.commands.sharing.access import revoke
     from provision.cluster.credentials.grants import Grants
 
-    has_secrets = open_cluster(ctx).consul is not None
-    if rotate is None and settings(ctx).yes:
-        rotate = has_secrets
-    if rotate is None and has_secrets and sys.stdin.isatty() and not settings(ctx).check:
-        question = f"{name} knows Consul's secrets. Replace them?"
-        rotate = click.confirm(question, default=True, err=not sys.stdout.isatty())
     with open_output(ctx) as output:
         result = revoke(
             settings(ctx).workspace,
@@ -328,12 +322,13 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
             name,
             progress=output.progress,
             subscribers=[output],
-            rotate=bool(rotate) and has_secrets,
+            rotate=rotate,
         )
     if result.exit_code:
-        command = "provision cluster revoke " + ("--rotate " if rotate else "") + name
+        command = "provision cluster revoke " + ("" if rotate else "--no-rotate ") + name
         return _show_findings(ctx, result, command)
     cluster = result.cluster
+    has_secrets = cluster.consul is not None
     click.echo(
         f"cluster {cluster.name}: {name} has no access to any of the {len(cluster.nodes)} nodes"
     )

@@ -25,6 +25,9 @@ from provision.machines.store import ClusterStore
 
 SPARE_AUTHORITIES = 4
 
+FOLDERS = ("grants", "tls/spare")
+"""The folders in a cluster's directory that decide who has access."""
+
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@-]{0,63}")
 
 
@@ -64,8 +67,8 @@ class Grants:
 
     def __init__(self, store: ClusterStore) -> None:
         self._store = store
-        self._folder = store.directory / "grants"
-        self._spares = store.directory / "tls" / "spare"
+        self._folder, self._spares = (store.directory / name for name in FOLDERS)
+        self.variables_file = store.secrets.with_name("access.yml")
 
     def all(self) -> list[Grant]:
         """Return all grants sorted by name, including revoked ones."""
@@ -161,14 +164,17 @@ class Grants:
 
     def write_variables(self) -> None:
         """Write the SSH keys to the inventory, for the playbooks."""
+        self._store.write_file(self.variables_file, self.variables())
+
+    def variables(self) -> str:
+        """Return the text of ``variables_file``."""
         keys = [
             {"name": grant.name, "key": key}
             for grant in self.all()
             if not grant.revoked
             for key in grant.ssh_keys
         ]
-        path = self._store.secrets.with_name("access.yml")
-        self._store.write_file(path, dump_data({"access_keys": keys}))
+        return dump_data({"access_keys": keys})
 
     def _ensure_certificate(self, name: str, folder: Path) -> None:
         """Create a person's authority and certificate if missing. Renew an expiring certificate."""

@@ -9,16 +9,15 @@ from dataclasses import dataclass, field
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.credentials.grants import Grants
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.nodes import port_restriction
+from provision.cluster.nodes import port_restriction, server_access
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import data_directory
-from provision.cluster.steps.playbooks import run_playbooks
 from provision.cluster.survey import owner
 from provision.cluster.survey.effects import of_ended_tasks, volume_effect, volumes_on
 from provision.cluster.survey.model import NodeSurvey, Survey
-from provision.errors import ProvisionError
-from provision.machines.driver import ENGINE_PORT, Progress
+from provision.machines.driver import Progress
 from provision.notices import Notice
 from provision.transport.session import Sessions
 from provision.verify.checks import consul_api
@@ -115,13 +114,17 @@ class Departure:
                 yield Effect(Verb.KEEP, Kind.ALL, "data", name, "the server does not answer")
 
     def carry_out(self, cluster: Cluster, sessions: Sessions, progress: Progress) -> set[str]:
-        """Let the servers leave, restore their Docker configuration, and remove their marks.
+        """Let the servers leave, end the cluster's access to them, and remove their marks.
 
         A server that fails keeps its mark, and does not stop the others.
 
         Returns:
             The names of the servers that have left the swarm or Consul.
+
+        Raises:
+            MachineError: a person could keep access to a server that answers.
         """
+        server_access.remove_granted_keys(cluster, sessions, self.leaving, progress)
         view = cluster.view(sessions)
 
         def leave(node: Node) -> Iterator[Finding]:
@@ -136,17 +139,21 @@ class Departure:
             nodes = [n for n in view.nodes if n.swarm == role and self.leaving.get(n.name)]
             failed |= {finding.node: finding.reason for finding in view.for_each(nodes, leave)}
         names = [name for name in self.leaving if name not in failed]
-        self._restore_docker(cluster, sessions, names, progress)
+        surveys = [self.survey.nodes[name] for name in names]
+        in_swarm = [node.name for node in surveys if self._stays_in_swarm(node)]
+        server_access.restore_docker(cluster, sessions, surveys, progress, in_swarm=in_swarm)
         port_restriction.remove(cluster, sessions, names, progress)
         if names:
             failed |= dict.fromkeys(ownership.clear_marks(cluster, sessions, names), "no answer")
         failed |= {name: why for name, why in self.survey.silent.items() if name in self.servers}
+        people = ", ".join(grant.name for grant in Grants(cluster.store).all())
+        access = f", and may accept {people}" if people else ""
         for name, why in failed.items():
             progress(
                 name,
                 Notice.warning(
-                    f"the server still belongs to the cluster ({why}); `provision cluster "
-                    "reclaim` with its address manages it again"
+                    f"the server still belongs to the cluster ({why}){access}; `provision "
+                    "cluster reclaim` with its address manages it again"
                 ),
             )
         for name in names:
@@ -169,32 +176,6 @@ class Departure:
                 ),
             )
         return bool(parts)
-
-    def _restore_docker(
-        self, cluster: Cluster, sessions: Sessions, names: Sequence[str], progress: Progress
-    ) -> None:
-        """Restore the configuration, and restart only Engines on which nothing runs."""
-        idle = [name for name in names if self._is_idle(self.survey.nodes[name])]
-        busy = [n for n in names if n not in idle and self.survey.nodes[n].engine != "absent"]
-        for group in filter(None, (idle, busy)):
-            variables = {"docker_restart": group is idle}
-            try:
-                run_playbooks(
-                    cluster, ["docker_release"], sessions=sessions, variables=variables, limit=group
-                )
-            except ProvisionError as error:
-                progress(
-                    "", Notice.warning(f"Docker's configuration was not restored: {error.message}")
-                )
-        for name in busy:
-            if self.survey.nodes[name].engine == "running":
-                progress(
-                    name,
-                    Notice.warning(
-                        f"Docker is in use and was not restarted, so port {ENGINE_PORT} stays "
-                        "open until you run `systemctl restart docker.socket docker` on the server"
-                    ),
-                )
 
     def _warn_of_lost_keys(self, node: NodeSurvey, progress: Progress) -> None:
         """Say where to find the keys of a swarm or Consul that outlasts the cluster's secrets."""
@@ -227,10 +208,6 @@ class Departure:
     def _keeps_consul(self, node: NodeSurvey) -> bool:
         has_consul = node.owner.get("consul") or node.consul.get("origin", "none") != "none"
         return bool(has_consul) and "consul" not in self.leaving.get(node.name, ())
-
-    def _is_idle(self, node: NodeSurvey) -> bool:
-        is_used = any(entry.is_running and not entry.service for entry in node.containers)
-        return node.engine == "running" and not is_used and not self._stays_in_swarm(node)
 
 
 def commands_to_leave(parts: Collection[str], consul_data: str) -> Iterator[str]:

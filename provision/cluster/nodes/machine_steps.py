@@ -13,13 +13,15 @@ from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
-from provision.cluster.nodes import port_restriction
+from provision.cluster.nodes import port_restriction, server_access
 from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.steps import NodeStep, named
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Reach
+from provision.cluster.survey import owner
 from provision.cluster.survey.effects import of_power_off
+from provision.cluster.survey.look import look
 from provision.cluster.swarm.drain import look_at
 from provision.cluster.swarm.install import configure
 from provision.errors import ProvisionError, UsageError
@@ -136,19 +138,32 @@ class IssueCertificates(NodeStep):
 
 @dataclass(frozen=True)
 class Release(_MachineStep):
-    """Let other clusters adopt servers."""
+    """End the cluster's access to servers, and let other clusters adopt them."""
 
     opens_ports: bool
 
     def describe(self) -> str:
-        return f"remove the cluster's mark from {grouping.names(self.names)}"
+        return f"remove the cluster's access and mark from {grouping.names(self.names)}"
 
     def run(self, operation: Operation, /) -> None:
         cluster, progress = operation.cluster, named(operation)
+        self._end_access(operation)
         if self.opens_ports:
             port_restriction.remove(cluster, operation.sessions, self.names, progress)
         for name in self.names:
             ownership.release_server(cluster, name, progress)
+
+    def _end_access(self, operation: Operation) -> None:
+        """Remove keys and authorities, because `cluster revoke` does not reach a former node."""
+        cluster, sessions, progress = operation.cluster, operation.sessions, named(operation)
+        endpoints = {
+            name: cluster.endpoints[name] for name in cluster.endpoints.keys() & self.names
+        }
+        survey = look(cluster, sessions, parts=["engine", "owner"], endpoints=endpoints)
+        nodes = [node for node in survey.nodes.values() if owner.is_own(cluster, node)]
+        server_access.remove_granted_keys(cluster, sessions, [n.name for n in nodes], progress)
+        in_swarm = [node.name for node in nodes if node.is_in_swarm]
+        server_access.restore_docker(cluster, sessions, nodes, progress, in_swarm=in_swarm)
 
 
 @dataclass(frozen=True)

@@ -102,7 +102,6 @@ def backups(cluster):
         ("machine regenerate-certs {node}", "n\n"),
         ("consul restore consul.snap", "n\n"),
         ("deploy rm shop", "\x04"),
-        ("cluster revoke ann", CTRL_C),
     ],
 )
 def test_a_question_stays_visible_and_a_refusal_changes_nothing(cluster, command, keys):

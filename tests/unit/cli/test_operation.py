@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -40,16 +39,3 @@ def test_an_imported_cluster_is_not_removed_without_confirmation(tmp_path: Path)
     assert store.imported.exists()
     down(tmp_path, "lab", progress=lambda machine, what: None)
     assert not store.imported.exists()
-
-
-@pytest.mark.parametrize(
-    ("options", "rotates"), [("", False), ("-y", True), ("-y --no-rotate", False)]
-)
-def test_yes_answers_the_question_of_a_revocation(monkeypatch, capsys, options, rotates):
-    def revoke(*_, rotate, **__):
-        raise UsageError(f"rotate={rotate}")
-
-    monkeypatch.setattr("provision.cluster.commands.sharing.access.revoke", revoke)
-    monkeypatch.setattr("provision.cli.cluster.open_cluster", lambda _: SimpleNamespace(consul=1))
-    run(["cluster", "revoke", "ann", *options.split()])
-    assert f"rotate={rotates}" in capsys.readouterr().err

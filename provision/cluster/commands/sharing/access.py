@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision import hostport
-from provision.access.view import Finding, NoAnswer, Node
+from provision.access.view import Finding, Node
 from provision.agent.cluster import ownership
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.consul import rotate_every_secret
+from provision.cluster.commands.sharing import known_secrets
 from provision.cluster.connections import node_ports
 from provision.cluster.consul import plans as consul_plans
 from provision.cluster.consul import rotate as consul_rotation
@@ -21,14 +21,14 @@ from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.credentials.grants import Grant, Grants
 from provision.cluster.executor.execution import Execution, execute
-from provision.cluster.model.changes import Effect, Kind, Verb
+from provision.cluster.model.changes import Effect
 from provision.cluster.steps.operation import (
     ConsulOperation,
     Operation,
 )
 from provision.cluster.steps.step import Step
 from provision.cluster.survey.look import look
-from provision.cluster.swarm import credentials, expected_restarts
+from provision.cluster.swarm import expected_restarts
 from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.install import configure
 from provision.errors import MachineError, ProvisionError
@@ -98,7 +98,7 @@ def revoke(
     *,
     progress: Progress,
     subscribers: Sequence[Subscriber] = (),
-    rotate: bool = False,
+    rotate: bool = True,
 ) -> AccessChange:
     """Revoke a person's access to all nodes, and check that the nodes refuse the person.
 
@@ -107,8 +107,8 @@ def revoke(
     grant is removed after all nodes have refused the person.
 
     Parameters:
-        rotate: also replace Consul's tokens, certificates and gossip key, because the person could
-            read them.
+        rotate: also replace the swarm's unlock key, and Consul's tokens, certificates and gossip
+            key, because the person could read them.
 
     Raises:
         UsageError: the person has no access, or the cluster is imported.
@@ -120,9 +120,10 @@ def revoke(
         execution.operation(Operation)
         old = Grants(execution.store).find(person)
         update = _update(execution, restarts=True)
-        if rotate and not update.silent:  # Otherwise, this run ends before the rotation.
+        has_consul_secrets = rotate and execution.cluster.consul is not None
+        if has_consul_secrets and not update.silent:  # Otherwise, this run ends before that.
             _warn_unless_rotatable(execution, person)
-        return [_Revoke(old), update, _EndRevocation(old, rotate)]
+        return [_Revoke(old), update, _EndRevocation(old, rotate, has_consul_secrets)]
 
     result: AccessChange = execute(
         workspace, name, plan, progress=progress, subscribers=subscribers
@@ -133,6 +134,8 @@ def revoke(
 def _warn_unless_rotatable(execution: Execution, person: str) -> None:
     """A fault of Consul is no reason to leave a person's access to the nodes in place."""
     consul_tls.require_key(execution.cluster)
+    if known_secrets.is_consul_unused(execution.operation(Operation)):
+        return
     try:
         snapshot = consul_rotation.observe(execution.operation(ConsulOperation), "certs")
         consul_plans.rotation(snapshot, "certs", authority=True)
@@ -233,33 +236,27 @@ class _EndRevocation(Step[Operation]):
 
     grant: Grant
     rotate: bool
+    restarts_consul: bool
 
     def describe(self) -> str:
         text = f"replace the join tokens, and check that all nodes refuse {self.grant.name}"
-        return f"{text}; then replace Consul's secrets" if self.rotate else text
+        return f"{text}; then replace the secrets" if self.rotate else text
 
     def effects(self) -> Sequence[Effect]:
-        return (
-            [Effect(Verb.RESTART, Kind.PART, "Consul agents", "one node at a time")]
-            if self.rotate
-            else []
-        )
+        return [known_secrets.CONSUL_RESTART] if self.restarts_consul else []
 
     def run(self, operation: Operation, /) -> AccessChange:
-        cluster, progress = operation.cluster, operation.progress
-        try:
-            credentials.rotate_tokens(operation)
-        except NoAnswer as error:
-            progress(f"the swarm's join tokens were not replaced: {error}")
+        cluster = operation.cluster
         findings = nodes_accepting(cluster, self.grant) or _unfinished(operation)
+        findings += known_secrets.replace_join_tokens(operation)
         if self.rotate and not findings:
-            consul = ConsulOperation(cluster, operation.sessions, progress, operation.subscribers)
             try:
-                rotate_every_secret(consul)
+                known_secrets.replace_exported(operation)
             except MachineError as error:
+                known = "Consul's secrets" if self.restarts_consul else "the unlock key"
                 again = (
-                    f"{self.grant.name} has lost SSH and Docker, but still knows Consul's secrets, "
-                    "so run the same command again afterward"
+                    f"{self.grant.name} has lost SSH and Docker, but still knows {known}, so run "
+                    "the same command again afterward"
                 )
                 error.hint = f"{error.hint}; {again}" if error.hint else again
                 raise

@@ -21,6 +21,7 @@ from provision.cluster.commands.sharing.consul_secrets import Agent
 from provision.cluster.connections import login_choice
 from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.credentials.grants import Grants
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.declaration import (
@@ -30,7 +31,9 @@ from provision.cluster.model.declaration import (
     NodeDefaults,
 )
 from provision.cluster.model.request import default_managers
+from provision.cluster.nodes import server_access
 from provision.cluster.nodes.creation import drivers_view
+from provision.cluster.nodes.steps import named
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
 from provision.cluster.servers import NewServers, ShownServers, find_new_servers
@@ -112,6 +115,7 @@ def reclaim(
             _TakeOwnership(
                 ", ".join(names), identity, findings, new, question=question, notes=keys
             ),
+            _EndLostGrants(),
             _RegainConsul(findings),
             _RegainDocker(findings, expected=restarts),
         ]
@@ -200,6 +204,20 @@ class _TakeOwnership(Step[Operation]):
             raise MachineError("; ".join(map(str, failures)), hint="run the same command again")
         self.findings.survey = survey
         self.findings.agents = agents
+
+
+class _EndLostGrants(Step[Operation]):
+    """Nobody could revoke a key without its grant, and it would give access to the new secrets."""
+
+    def describe(self) -> str:
+        return "remove the SSH keys of lost grants"
+
+    def run(self, operation: Operation, /) -> None:
+        cluster, grants = operation.cluster, Grants(operation.cluster.store).all()
+        keep = [key for grant in grants if not grant.revoked for key in grant.ssh_keys]
+        server_access.remove_granted_keys(
+            cluster, operation.sessions, cluster.endpoints, named(operation), keep=keep
+        )
 
 
 @dataclass(frozen=True, slots=True)

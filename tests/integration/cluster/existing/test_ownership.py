@@ -184,16 +184,21 @@ def test_down_names_what_it_deletes_from_servers(site: Site) -> None:
 def test_down_gives_the_servers_back_without_stopping_a_container(site: Site) -> None:
     run_writer(site.worker.run, "plain")
     started = site.worker.run("docker inspect --format '{{.State.StartedAt}}' plain")
-    result = site.home.run("down", "--yes")
+    site.home.run("cluster", "grant", "ann")
+    assert all(" ann\n" in keys for keys in site.on_both("cat /root/.ssh/authorized_keys"))
+    site.home.run("down", "--yes")
+    assert site.on_both("grep -E ' ann$|granted' /root/.ssh/authorized_keys || true") == ["", ""]
     states = site.on_both("docker info --format '{{.Swarm.LocalNodeState}}'")
     assert states == ["inactive\n"] * 2
     assert site.on_both(f"ls -A /var/lib/consul; cat {MARK} || true") == ["", ""]
     assert site.on_both("grep -s tls /etc/docker/daemon.json || true") == ["", ""]
     assert not is_open(site.manager)
-    assert f"port {ENGINE_PORT} stays open" in result.stdout + result.stderr
+    assert not is_open(site.worker)
     assert site.worker.run("docker inspect --format '{{.State.StartedAt}}' plain") == started
     site.worker.run("systemctl restart docker.socket docker")
     assert not is_open(site.worker)
+    rules = "iptables -S INPUT; ip6tables -S INPUT"
+    eventually(lambda: str(ENGINE_PORT) not in site.worker.run(rules), "the rules are removed")
     assert "db_data" in "".join(site.on_both("docker volume ls"))
 
 

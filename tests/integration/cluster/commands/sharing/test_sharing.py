@@ -143,7 +143,7 @@ def test_every_node_refuses_a_revoked_person(shared: SharedCluster) -> None:
     assert "revocation incomplete" in shared.home.run("cluster", "grants").stdout
     assert_access_is_refused(ann, shared.node)
     shared.other.run("machine", "start", shared.server)
-    revoked = shared.home.run("cluster", "revoke", "--rotate", "ann")
+    revoked = shared.home.run("cluster", "revoke", "ann")
     assert "'of a program' is still valid, because provision did not create it" in revoked.stdout
     assert "these people need a new export to use Consul: ci" in revoked.stdout
     for node in (shared.node, shared.server):
