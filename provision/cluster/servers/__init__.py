@@ -5,7 +5,7 @@
 ``new_servers`` describes them for the question before their adoption.
 """
 
-from provision.cluster.servers.adoption import find_new, find_new_servers, require_free
+from provision.cluster.servers.adoption import find_new_servers, require_free
 from provision.cluster.servers.arguments import destination, read_servers
 from provision.cluster.servers.new_servers import NewServers, ShownServers
 from provision.cluster.servers.requirements import check_host_names, names, unknown
@@ -15,7 +15,6 @@ __all__ = [
     "ShownServers",
     "check_host_names",
     "destination",
-    "find_new",
     "find_new_servers",
     "names",
     "read_servers",

@@ -115,11 +115,3 @@ def find_new_servers(
             )
         checked[name] = endpoint
     return new, failures
-
-
-def find_new(
-    cluster: Cluster, spec: ClusterSpec, progress: Progress
-) -> tuple[dict[str, Endpoint], dict[str, ProvisionError]]:
-    """Like ``find_new_servers``, with only the endpoints."""
-    new, failures = find_new_servers(cluster, spec, progress)
-    return new.endpoints, failures

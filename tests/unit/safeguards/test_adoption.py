@@ -59,6 +59,7 @@ def on_terminal(monkeypatch, answer, before_answer=lambda: None):
 COMMANDS = [
     "up hosts.ini",
     "up hosts.ini --no-install",
+    "machine create --driver static --ip 127.0.0.101 --ssh-user root lab-db",
 ]
 
 
