@@ -16,6 +16,7 @@ import pytest
 from provision.errors import EXIT_ABORTED
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
+from tests.integration.backup_password import password_file
 from tests.integration.cluster.conftest import CommandLine
 from tests.software import SOFTWARE
 from tests.terminal import CTRL_C, on_terminal
@@ -87,7 +88,7 @@ def test_ctrl_c_ends_a_step_and_the_same_command_continues(cluster, command, ste
 
 @pytest.fixture(scope="module")
 def backups(cluster):
-    cluster.run("consul", "backup", "consul.snap")
+    cluster.run("consul", "backup", "consul.snap", "--password-file", password_file(cluster.folder))
 
 
 @pytest.mark.usefixtures("backups")
@@ -100,7 +101,7 @@ def backups(cluster):
         ("node remove --force {node}", "n\n"),
         ("node replace {node}", CTRL_C),
         ("machine regenerate-certs {node}", "n\n"),
-        ("consul restore consul.snap", "n\n"),
+        ("consul restore consul.snap --password-file backup.password", "n\n"),
         ("deploy rm shop", "\x04"),
     ],
 )

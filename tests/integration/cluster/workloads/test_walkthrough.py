@@ -19,6 +19,7 @@ import pytest
 
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
+from provision.stacks.example_images import BUILT_TRAEFIK
 from tests import software
 from tests.waiting import eventually
 
@@ -73,6 +74,7 @@ def shell(tmp_path_factory, files, servers):
         "PROVISION_DIR": str(home / "state"),
         "XDG_DATA_HOME": str(home / "data"),
         "BASE": NodeImages(Engine()).ensure(None, lambda machine, line: None),
+        "TRAEFIK_IMAGE": BUILT_TRAEFIK,  # The servers may reach no registry.
         "no_proxy": f"{DOMAIN},{os.environ.get('no_proxy', '')}",
     }
     install = [sys.executable, "-m", "uv", "tool", "install", "--system-certs", "--reinstall", ROOT]
