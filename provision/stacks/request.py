@@ -30,13 +30,18 @@ class DeployOptions:
 
 @dataclass(frozen=True, slots=True)
 class ProjectFile:
-    """A file to send along. ``name`` is relative to the mount, and "." for a mounted file."""
+    """A file to send along. ``name`` is relative to the mount, and "." for a mounted file.
+
+    Parameters:
+        is_ignored: git ignores it.
+    """
 
     name: str
     content: bytes = field(repr=False)
     mode: int
     owner: tuple[int, int]
     is_private: bool
+    is_ignored: bool = False
 
 
 @dataclass(frozen=True, slots=True)

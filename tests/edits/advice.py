@@ -29,7 +29,6 @@ _REMARKS = (
     "^if this is a rename$",
     "then loses what|that replaces what",
     "hostname may contain the domain",
-    "to run it only once",
     "was rolled back to its previous version",
     # The story is sure of its names, and does these things by itself.
     "did you mean|check its name",

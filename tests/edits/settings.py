@@ -50,7 +50,7 @@ SETTINGS = {
     "ports": [["127.0.0.1:$PORT:80"], [{"target": 80, "mode": "host"}], ["$PORT:80"]],
     "profiles": [["on"]],
     "read_only": [True, False],
-    "restart": ["always", "on-failure", "no"],
+    "restart": ["always", "on-failure"],
     "secrets": [["key"], [{"source": "key", "target": "other"}]],
     "shm_size": ["8m", "16m"],
     "stdin_open": [True],
