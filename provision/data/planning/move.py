@@ -120,8 +120,7 @@ def _plan_existing_copy(group: Group, home: Home, node: str) -> DataPlan:
         )
     if stays:  # Recording the home restarts nothing.
         return DataPlan([SetHomes(group.members, labels={}), Start(group.members)])
-    question = f"Restart {group.names} with the copy on {node}?"
-    return DataPlan(group.restart_on(node, []), question=question)
+    return DataPlan(group.restart_on(node, []))
 
 
 def _move(
