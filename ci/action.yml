@@ -8,10 +8,10 @@ inputs:
     description: Arguments of `provision play`, such as `site.yml --tags web`
     default: ""
   like:
-    description: An inventory or `provision.yaml`, whose nodes and settings the test cluster gets
+    description: Not supported. GitHub ignores unknown inputs, so this one exists to fail the job. Use `rehearse`
     default: ""
   rehearse:
-    description: The inventory of your servers, which `test` then rehearses in place of `like`
+    description: The inventory of your servers, which `test` then rehearses
     default: ""
   artifact:
     description: Name of the artifact with the reports, which no other job of the workflow may use
@@ -34,7 +34,7 @@ runs:
       shell: sh
       run: echo "key=$("$GITHUB_ACTION_PATH/images.sh" key)" >> "$GITHUB_OUTPUT"
       env:
-        PROVISION_LIKE: ${{ inputs.rehearse || inputs.like }}
+        PROVISION_REHEARSE: ${{ inputs.rehearse }}
         PROVISION_UP: ${{ inputs.up }}
     - id: cache
       if: steps.images.outputs.key
@@ -74,9 +74,9 @@ runs:
     - if: always()
       uses: actions/upload-artifact@v6
       with:
-        # Workflows without `like` may download the artifact by a name that lacks the job's.
+        # Workflows without `rehearse` may download the artifact by a name that lacks the job's.
         name: >-
           ${{ inputs.artifact
-          || format((inputs.like || inputs.rehearse) && 'provision-{0}-{2}-{1}' || 'provision-{0}-{1}',
+          || format(inputs.rehearse && 'provision-{0}-{2}-{1}' || 'provision-{0}-{1}',
           inputs.command, strategy.job-index, github.job) }}
         path: reports/

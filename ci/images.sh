@@ -2,7 +2,7 @@
 # Carry the node images from one job to the next, on runners whose Docker Engine starts empty.
 #
 # Usage: images.sh key          print a key for the CI system's cache. It changes each week, so that
-#                               the nodes get new packages, and with PROVISION_LIKE and PROVISION_UP
+#                               the nodes get new packages, and with PROVISION_REHEARSE and PROVISION_UP
 #        images.sh load FILE    give Docker the images in this file, if it exists
 #        images.sh save FILE    write all node images to this file
 #
@@ -14,10 +14,10 @@ source=$(cd "$(dirname "$0")/.." && pwd)
 settings() {
   find "$source/images/node" "$source/playbooks" "$source/templates" -type f ! -name '*.pyc' -print0 |
     LC_ALL=C sort -z | xargs -0 cat
-  for file in provision.yaml "${PROVISION_LIKE:-}"; do
+  for file in provision.yaml "${PROVISION_REHEARSE:-}"; do
     [ ! -f "$file" ] || cat -- "$file"
   done
-  printf '%s\n' "${PROVISION_LIKE:-}" "${PROVISION_UP:-}"
+  printf '%s\n' "${PROVISION_REHEARSE:-}" "${PROVISION_UP:-}"
 }
 
 case ${1:-}:$# in

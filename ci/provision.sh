@@ -10,14 +10,20 @@
 # For `test`, PROVISION_UP contains options of `provision up`, such as `--nodes 1`, and PROVISION_TEST
 # those of `provision test`, such as `--no-idempotence`. `drift` compares the cluster with
 # provision.yaml in the current folder. Reports are written to reports/.
-# PROVISION_LIKE names an inventory or provision.yaml, whose nodes and settings `test` uses.
-# PROVISION_REHEARSE names an inventory instead, and makes `test` run `provision rehearse` with it.
+# PROVISION_REHEARSE names an inventory, and makes `test` run `provision rehearse` with it.
 # PROVISION_ACCESS names an exported cluster for `drift`, and PROVISION_PASSPHRASE decrypts it.
 set -eu
 
 source=$(cd "$(dirname "$0")/.." && pwd)
 command=$1
 shift
+
+if [ "$command" = test ] && [ -n "${PROVISION_LIKE:-}" ]; then
+  echo "error: the job sets PROVISION_LIKE or the input 'like', which provision does not support" >&2
+  echo "hint: name your inventory in PROVISION_REHEARSE or the input 'rehearse' instead;" \
+    "if provision.yaml names no inventory, delete the setting" >&2
+  exit 2
+fi
 
 if ! command -v provision >/dev/null; then
   if [ ! -x "$source/.venv/bin/provision" ]; then
@@ -69,13 +75,13 @@ case $command in
         ${PROVISION_TEST:-} --inventory "$PROVISION_REHEARSE" -- "$@" || status=$?
     else
       provision test --on "$PROVISION_CLUSTER" --up "--yes ${PROVISION_UP:-}" ${PROVISION_TEST:-} \
-        ${PROVISION_LIKE:+--like "$PROVISION_LIKE"} -- "$@" || status=$?
+        -- "$@" || status=$?
     fi
     for stage in up bootstrap play verify; do # Jobs may publish the report under these names.
       [ ! -e reports/test.html ] || cp reports/test.html "reports/$stage.html"
     done
     # Only the second run has failed, which jobs up to 0.3.0 did not ask for.
-    if [ "$status" -eq 3 ] && [ -z "${PROVISION_LIKE:-}${PROVISION_REHEARSE:-}" ]; then
+    if [ "$status" -eq 3 ] && [ -z "${PROVISION_REHEARSE:-}" ]; then
       options=--no-idempotence
       echo "note: releases before 0.4.0 ran the playbook only once; to do the same, set:" >&2
       if [ -n "${GITHUB_ACTION_PATH:-}" ]; then

@@ -13,7 +13,7 @@ import click
 
 from provision.cli.ansible_cfg import ansible_settings
 from provision.cli.context import DEFAULT_CLUSTER, Settings
-from provision.cli.isolation import fetched_files
+from provision.cli.isolation import fetched_files, isolation_of
 from provision.cluster.inventories import passwords, vaults
 from provision.errors import DataError, ProvisionError, UsageError
 from provision.terminal import clean
@@ -256,13 +256,14 @@ def rehearsed_inventory(options: Settings, sources: Sequence[str]) -> str | None
 
 
 def guarded(inventory: Inventory, playbooks: Sequence[Playbook]) -> AbstractContextManager[None]:
-    """Keep this machine from the servers during a block, if the inventory is a rehearsal's."""
-    if inventory.rehearsal is None:
+    """Keep this machine from the servers during a block, if machines stand for them."""
+    isolation = isolation_of(inventory) if inventory.confined_to is not None else None
+    if isolation is None:
         return nullcontext()
     from provision.cluster.cluster import Cluster
     from provision.cluster.rehearsal import controller
 
-    folder = inventory.rehearsal.folder
+    folder = isolation.folder
     cluster = Cluster.open_for_playbooks(folder.parents[1], folder.name)
     folders = [play.file.parent for playbook in playbooks for play in playbook.plays]
     return controller.guarded(cluster, inventory.rehearsal, folders)

@@ -37,7 +37,7 @@ _REHEARSING_JOBS = {
     "templates/project/github.yml": "templates/project/github-rehearsal.yml",
     "templates/project/gitlab.yml": "templates/project/gitlab-rehearsal.yml",
 }
-_JENKINS_SETTING = re.compile(r"  // PROVISION_LIKE .*\n  // (environment \{.*)")
+_JENKINS_SETTING = re.compile(r"  // PROVISION_REHEARSE .*\n  // (environment \{.*)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,23 +82,49 @@ def find_rehearsal(named: Path | None, kinds: tuple[str, ...]) -> Rehearsable | 
 
 
 def _find_inventory(kinds: tuple[str, ...]) -> Path | None:
-    from provision.cli.ansible_repository import find_inventory, has_role_groups
+    from provision.cli.ansible_repository import find_inventory
 
     file = _project_file()
     if file.machines or "machines" in kinds:
         return None
     if len(file.inventories) == 1:
-        declared = Path(file.inventories[0])
-        # Without the four groups, all hosts are nodes, but a rehearsal would install nothing.
-        return declared if has_role_groups(declared) else None
+        return Path(file.inventories[0])
     return find_inventory() or (Path("inventory.yml") if "inventory" in kinds else None)
 
 
 def write_files(kinds: tuple[str, ...], rehearsal: Rehearsable | None, *, is_new: bool) -> None:
     """Write the files of --with, and the substitutes that a new project or job needs."""
+    if has_job(kinds):
+        rehearsal = rehearsal or _rehearsal_of_machines(kinds)
     _write_copies(kinds, rehearsal)
+    if rehearsal and has_job(kinds):
+        _explain_missing_groups(rehearsal.inventory)
     if "substitutes" in kinds or (rehearsal and (is_new or has_job(kinds))):
         _write_substitutes(rehearsal, is_requested="substitutes" in kinds)
+
+
+def _rehearsal_of_machines(kinds: tuple[str, ...]) -> Rehearsable | None:
+    """Return what the job of a project without servers rehearses, or None if it runs a test."""
+    from provision.cli.ansible_repository import find_playbook, has_role_groups
+
+    declared = _project_file().machines
+    if not declared and "machines" not in kinds:
+        return None
+    inventory = Path(os.path.relpath(declared or "inventory"))
+    # Without the four groups, a test makes all hosts nodes, but a rehearsal installs nothing.
+    if inventory.exists() and not has_role_groups(inventory):
+        return None
+    return Rehearsable(inventory, find_playbook() or Path("site.yml"))
+
+
+def _explain_missing_groups(inventory: Path) -> None:
+    from provision.cli.ansible_repository import has_role_groups
+
+    if _project_file().names_inventory(str(inventory)) and not has_role_groups(inventory):
+        click.echo(
+            "the job installs Docker and Consul only on the hosts in swarm_managers and "
+            f"swarm_workers; add these groups to {inventory}"
+        )
 
 
 def _write_copies(kinds: tuple[str, ...], rehearsal: Rehearsable | None) -> None:
@@ -137,12 +163,7 @@ def _job(template: str, rehearsal: Rehearsable) -> str:
 def _jenkinsfile(template: str, rehearsal: Rehearsable | None) -> str:
     """Return a project's copy. Existing jobs may run the shipped file, so that has no settings."""
     if rehearsal is None:
-        setting = (
-            "  environment {\n"
-            "    PROVISION_LIKE = 'provision.yaml'\n"
-            "    PROVISION_HIDE_SECRETS = '1'\n"
-            "  }"
-        )
+        setting = "  environment {\n    PROVISION_HIDE_SECRETS = '1'\n  }"
         return _JENKINS_SETTING.sub(lambda match: setting, template)
 
     def quoted(path: Path) -> str:

@@ -21,11 +21,6 @@ from provision.cli.testing.options import test_options
     help="Number of nodes. [default: as in provision.yaml, or 3]",
 )
 @click.option(
-    "--like",
-    metavar="INVENTORY",
-    help="Create the nodes of this inventory, or of provision.yaml, and contact none of its hosts.",
-)
-@click.option(
     "--release",
     "releases",
     multiple=True,
@@ -40,7 +35,8 @@ def command(ctx: click.Context, /, **options: Any) -> None:
 
     This creates a cluster with the settings of provision.yaml, runs the playbook twice, runs the
     tests in tests/, and removes the cluster, also after Ctrl-C. The cluster has a new name, so
-    --cluster has no effect, and existing clusters and servers are not used.
+    --cluster has no effect, and existing clusters and servers are not used. To test with the
+    hosts of your inventory, use `provision rehearse`.
 
     ROLE is a role's folder. PLAY_OPTIONS are options of `provision play`, such as --tags.
 
@@ -54,8 +50,7 @@ def command(ctx: click.Context, /, **options: Any) -> None:
     \b
     Examples:
       provision test site.yml
-      provision test site.yml --like provision.yaml  # use the project's nodes
-      provision test roles/nginx --plain             # omit Docker and Consul
+      provision test roles/nginx --plain  # omit Docker and Consul
     """
     from provision.cli.testing.front_end import run_test
 

@@ -19,9 +19,9 @@ from provision import grouping, report
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.inventories import description
-from provision.cluster.rehearsal import differences, logins_watch
+from provision.cluster.rehearsal import controller, differences, logins_watch, real_servers
 from provision.errors import DataError, Location, ProvisionError
-from provision.inventory.rehearsal import Rehearsal
+from provision.inventory.rehearsal import Rehearsal, Server
 from provision.inventory.vault import Vault
 from provision.notices import Notice
 from provision.report.ci_reports import junit_xml
@@ -74,6 +74,7 @@ class Trial:
         redirections: see ``isolating``. It is None on a cluster that uses the user's fact cache.
         limit, user: the values of --limit and --user among the arguments.
         differences: gets a line for each way in which the test differs from a run on the servers.
+        real_servers: the project's servers, unless the machines are those of an inventory.
         observer: looks at the machines of a rehearsal around the first run.
         command: the command that the user has run, for the title of the report.
     """
@@ -99,6 +100,7 @@ class Trial:
     limit: str = ""
     user: str | None = None
     differences: list[str] = field(default_factory=list)
+    real_servers: Sequence[Server] | None = None
     observer: Observer | None = None
     command: str = "test"
 
@@ -144,6 +146,7 @@ def run(trial: Trial) -> str:
     with (
         tempfile.TemporaryDirectory(prefix="provision-test-") as folder,
         reporting(trial) as record,
+        ExitStack() as stack,
     ):
         _use_checkout(trial, Path(folder))
         arguments = _with_role(trial, Path(folder))
@@ -153,6 +156,9 @@ def run(trial: Trial) -> str:
             check_syntax(trial, ["-i", str(groups), *arguments])
 
         cluster = trial.commands.create_cluster(trial.up_options)
+        if trial.real_servers:
+            servers = real_servers.apart_from(cluster, trial.real_servers)
+            stack.enter_context(controller.kept_from(cluster, servers))
         os.environ["ANSIBLE_INVENTORY"] = str(cluster.store.inventory)
         os.environ.update(trial.isolating({}))
         sources = [] if trial.has_inventory else ["-i", str(cluster.store.inventory)]
@@ -196,6 +202,7 @@ def _play_twice(
     finally:
         if cluster.declaration.inventory_machines:
             trial.differences.extend([*left_out.hosts(cluster), *left_out.plays(first_run)])
+        trial.differences.extend(left_out.refusals(first_run))
     if not trial.has_inventory:
         sources = [*sources, *_stay_root(cluster, folder / "become.yml")]
     if not trial.runs_twice:

@@ -11,4 +11,3 @@ jobs:
       - uses: example/provision/ci@v0.8.0
         with:
           play: site.yml
-          like: provision.yaml

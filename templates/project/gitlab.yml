@@ -9,4 +9,3 @@ variables:
   PROVISION_VERSION: v0.8.0
   PROVISION_HIDE_SECRETS: "1"
   PROVISION_PLAY: site.yml
-  PROVISION_LIKE: provision.yaml

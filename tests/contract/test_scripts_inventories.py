@@ -283,14 +283,20 @@ def test_a_missing_inventory_is_not_taken_for_a_host(project, no_contact, capsys
     assert "prodution" in errors
 
 
-@pytest.mark.parametrize("command", [["plan"], ["test", "--like", "provision.yaml", "site.yml"]])
+@pytest.mark.parametrize("command", [["plan"], ["rehearse", "site.yml"]])
 def test_a_known_inventory_that_is_lost_is_named(servers, no_contact, capsys, command):
     (servers.folder / "production").rename(servers.folder / "moved")
     servers.write("site.yml", "[]")
-    if "test" in command:
+    if "rehearse" in command:
         servers.write("ansible.cfg", "[defaults]\ninventory = production")
     assert run(command) == 2
     assert "inventory" in capsys.readouterr().err
+
+
+def test_a_test_refuses_a_cluster_of_existing_servers(servers, no_contact, capsys):
+    (servers.folder / "provision.yaml").unlink()
+    assert run(["test", servers.write("site.yml", "[]"), "--on", "lab"]) == 2
+    assert "has existing servers, which a test would change" in capsys.readouterr().err
 
 
 def test_a_word_that_is_a_host_is_a_server_unless_it_was_an_inventory(project):

@@ -86,7 +86,6 @@ def test_a_job_hides_diffs_with_values_from_a_vault(tmp_path: Path, command: str
     ("variables", "command"),
     [
         ({}, "test --on ci-local --up --yes  -- site.yml"),
-        ({"PROVISION_LIKE": "a"}, "test --on ci-local --up --yes  --like a -- site.yml"),
         (
             {"PROVISION_REHEARSE": "a"},
             "rehearse --on ci-local --up --yes  --inventory a -- site.yml",
@@ -105,6 +104,22 @@ def test_a_job_rehearses_only_if_it_asks_for_that(
         text=True,
     )
     assert output == f"{command}\n"
+
+
+def test_a_job_that_sets_like_fails_and_names_the_replacement(tmp_path: Path) -> None:
+    (tmp_path / "provision").write_text('#!/bin/sh\necho "$@"\n')
+    (tmp_path / "provision").chmod(0o755)
+    steps = yaml.safe_load((ROOT / "ci" / "action.yml").read_text())["runs"]["steps"]
+    (job,) = (step for step in steps if step.get("id") == "job")
+    assert job["env"]["PROVISION_LIKE"] == "${{ inputs.like }}"
+    process = subprocess.run(
+        [ROOT / "ci" / "provision.sh", "test", "site.yml"],
+        env={"PATH": f"{tmp_path}:/usr/bin:/bin", "PROVISION_LIKE": "provision.yaml"},
+        capture_output=True,
+        text=True,
+    )
+    assert (process.returncode, process.stdout) == (2, "")
+    assert "PROVISION_REHEARSE or the input 'rehearse'" in process.stderr
 
 
 @pytest.mark.parametrize(
@@ -147,11 +162,11 @@ def test_the_key_of_cached_images_follows_the_settings(tmp_path: Path) -> None:
     def key(**variables: str) -> str:
         return run_images(tmp_path, "key", **variables).stdout.rpartition("-")[2]
 
-    keys = [key(), key(PROVISION_UP="--release trixie"), key(PROVISION_LIKE="hosts.ini")]
+    keys = [key(), key(PROVISION_UP="--release trixie"), key(PROVISION_REHEARSE="hosts.ini")]
     assert key() == keys[0]
     for name in ("hosts.ini", "provision.yaml"):
         (tmp_path / name).write_text("changed")
-        keys.append(key(PROVISION_LIKE="hosts.ini"))
+        keys.append(key(PROVISION_REHEARSE="hosts.ini"))
     assert len(set(keys)) == 5
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -19,7 +20,13 @@ from provision.cli.cluster_inventory import has_inventory_machines, is_rehearsal
 from provision.cli.context import Settings, settings
 from provision.cli.isolation import Isolation
 from provision.cli.output import steps
-from provision.cli.testing import inputs, rehearsal_inputs, runners, scenario_options
+from provision.cli.testing import (
+    inputs,
+    project_servers,
+    rehearsal_inputs,
+    runners,
+    scenario_options,
+)
 from provision.cli.testing.commands import ClusterCommands
 from provision.cluster.project.project_file import ProjectFile
 from provision.errors import ProvisionError, UsageError
@@ -55,7 +62,6 @@ def run_test(
     reports: Path,
     extra_vars: tuple[str, ...],
     nodes: int | None = None,
-    like: str | None = None,
     rehearsed: Sequence[str] | None = None,
     observing: Callable[[ClusterStore], Observer] | None = None,
 ) -> None:
@@ -79,7 +85,7 @@ def run_test(
     if arguments or path:
         arguments = (*options, *(f"--extra-vars={text}" for text in extra_vars))
     creating = inputs.up_options(given, up_words.split(), nodes, releases)
-    is_kept_rehearsal = bool(on) and like is None and is_rehearsal(replace(given, named=on))
+    is_kept_rehearsal = bool(on) and is_rehearsal(replace(given, named=on))
     is_rehearsing = rehearsed is not None or is_kept_rehearsal
     scenario = None
     if path:
@@ -99,9 +105,10 @@ def run_test(
     creating["extra_vars"] = (*creating["extra_vars"], *extra_vars)
     playbooks = [path] if path else playing.get("playbooks", ())
     subject = playbooks[0] if playbooks else None
+    inventory = None
     if is_rehearsing:
-        like = rehearsal_inputs.inventory(given, rehearsed or (), on)
-        vault = rehearsal_vault.use_for_rehearsal(given, like)
+        inventory = rehearsal_inputs.inventory(given, rehearsed or (), on)
+        vault = rehearsal_vault.use_for_rehearsal(given, inventory)
         rehearsal_vault.refuse_ansible(vault, uses_ansible=runner == runners.ANSIBLE)
         default_limit = None if rehearsed is None else rehearsal_inputs.whole_limit(given, on)
         creating |= rehearsal_inputs.up_options(creating, playing, default_limit)
@@ -120,21 +127,22 @@ def run_test(
         )
 
     selection: AbstractContextManager[Settings]
-    if on is None or like is not None:
-        inputs.refuse_other_machines(given, playing, creating)
-        if scenario and like is None:  # Its platforms replace the project's machines.
-            given.file = replace(given.file, machines="")
-        project, omissions = inputs.declaration(given, like, on, creating)
-        notes += omissions
+    inputs.refuse_other_machines(given, playing, creating)
+    if inventory is None:
+        project = _declaration(given, on, creating, notes, has_scenario=bool(scenario))
     else:
-        project = None
+        project = inputs.rehearsals_declaration(given, inventory, on, creating)
     has_machines = bool(creating["create"] or (project and project.machines))
+    if on is not None:
+        has_machines |= bool(given.file.machines) and on == given.default
+        has_machines |= has_inventory_machines(replace(given, named=on))
+    # The machines of an inventory have the guard in every command.
+    real_servers = None if has_machines or scenario else project_servers.find(given)
+    project = project and replace(project, real_servers=real_servers)
     if on is None:
         assert project is not None
         selection = _throwaway_cluster(given, project, notes, keep_on_failure=keep_on_failure)
     else:
-        has_machines |= bool(given.file.machines) and on == given.default
-        has_machines |= has_inventory_machines(replace(given, named=on))
         selection = _kept_cluster(replace(given, named=on), project)
     if has_machines:
         inputs.refuse_unconfined(
@@ -188,12 +196,36 @@ def run_test(
             limit=playing.get("limit") or "",
             user=playing.get("user"),
             differences=differences,
+            real_servers=real_servers,
         )
         if rehearsed is not None:
             rehearsal_inputs.announce(common, trial.title, creating)
         _show_notes(notes)
         summary = sequence.run(trial, scenario) if scenario else stages.run(trial)
     _show_verdict(trial, summary, left_out)
+
+
+def _declaration(
+    given: Settings,
+    on: str | None,
+    creating: Mapping[str, Any],
+    notes: list[str],
+    *,
+    has_scenario: bool,
+) -> ProjectFile | None:
+    """Return the declaration of a test's cluster, or None if the cluster keeps its own."""
+    from provision.cluster.commands.throwaway import declare
+
+    if on is not None:
+        project_servers.refuse_cluster_of_servers(given, on)
+        exists = ClusterStore(given.workspace, on).read() is not None
+        if exists or has_scenario or on == given.default:
+            return None
+    if has_scenario:  # Its platforms replace the project's machines.
+        given.file = replace(given.file, machines="")
+    project, omissions = declare(given.file, creating)
+    notes += omissions
+    return project
 
 
 def _show_verdict(trial: stages.Trial, summary: str, left_out: Sequence[Path]) -> None:

@@ -13,17 +13,14 @@ from typing import Any
 import click
 
 from provision.cli import play
-from provision.cli.ansible_cfg import ansible_settings
 from provision.cli.context import Settings
 from provision.cli.deprecated.options import translated
-from provision.cli.machine_source import only_inventory
 from provision.cli.password_options import take_passwords
 from provision.cli.variables import parse_extra_vars
 from provision.cli.vault_passwords import vault_from
 from provision.cluster.commands import throwaway
 from provision.cluster.inventories.links import ADDRESS_VARIABLES
 from provision.cluster.project.project_file import FILE, ProjectFile
-from provision.cluster.servers.arguments import is_inventory
 from provision.errors import UsageError
 from provision.machines.releases import release
 from provision.testing.checkout import is_role
@@ -126,41 +123,21 @@ def _require_subject(subject: Path) -> None:
         raise UsageError(f"{subject} is not a role, because it has no tasks/main.yml", hint=hint)
 
 
-def declaration(
-    common: Settings, like: str | None, on: str | None, creating: Mapping[str, Any]
-) -> tuple[ProjectFile, list[str]]:
-    """Return the declaration of the test's cluster, and notes about what it omits.
-
-    Raises:
-        UsageError: --like names neither an inventory nor provision.yaml, or conflicts with options.
-    """
-    file = common.file
-    if like is None:
-        return throwaway.declare(file, creating)
-    if file.exists and on == common.default:
+def rehearsals_declaration(
+    common: Settings, inventory: str, on: str | None, creating: Mapping[str, Any]
+) -> ProjectFile:
+    """Return the declaration of a rehearsal's cluster. Raises UsageError if options conflict."""
+    if common.file.exists and on == common.default:
         raise UsageError(
-            f"--like needs a cluster of its own, but '{on}' is the one that {FILE} declares",
+            f"a rehearsal needs a cluster of its own, but '{on}' is the one that {FILE} declares",
             hint="omit --on, or give it another name",
         )
-    sources = [like]
-    if Path(like).name == FILE:
-        if not file.exists or Path(like).resolve() != Path(FILE).resolve():
-            raise UsageError(
-                f"{like} is not in the current folder",
-                hint=f"run the test in the folder of {FILE}, or name an inventory",
-            )
-        sources = list(file.sources)
-        configured = {Path(path).resolve() for path in ansible_settings().get("inventory", ())}
-        is_configured = any(Path(text).resolve() in configured for text in file.servers)
-        if not (file.machines or is_configured or any(map(is_inventory, file.servers))):
-            count = file.shape.get("nodes", 0) + len(file.servers)
-            return throwaway.declare(replace(file, shape={**file.shape, "nodes": count}), creating)
     if creating["nodes"]:
         raise UsageError(
             "the inventory decides the nodes of the test, so their number cannot be set",
             hint="omit --nodes; `--up '--limit PATTERN'` selects some of its hosts",
         )
-    return throwaway.like(file, only_inventory(sources), creating), []
+    return throwaway.like(common.file, inventory, creating)
 
 
 def refuse_unconfined(*, uses_ansible: bool, has_scenario: bool) -> None:
@@ -174,7 +151,7 @@ def refuse_unconfined(*, uses_ansible: bool, has_scenario: bool) -> None:
     if has_scenario:
         raise UsageError(
             "a scenario has its own platforms, so it cannot run on the machines of an inventory",
-            hint="name a playbook or a role, or omit --like and --on",
+            hint="name a playbook or a role, or omit --on",
         )
 
 

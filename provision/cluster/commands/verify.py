@@ -111,7 +111,7 @@ def verify(
     if not paths:  # Only the user's tests run on machines without Docker and Consul.
         plain_rows = []
     with ExitStack() as stack:
-        if paths and cluster.declaration.is_rehearsal:
+        if paths and cluster.declaration.inventory_machines:
             from provision.cluster.rehearsal.controller import guarded
 
             stack.enter_context(guarded(cluster))

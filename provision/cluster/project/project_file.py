@@ -6,7 +6,7 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from provision import text_files
 from provision.cluster.inventories.names import PASSWORDS
@@ -16,6 +16,9 @@ from provision.cluster.project.project_schema import role_variables as role_vari
 from provision.errors import DataError, Location
 from provision.located import dump_data, plain_yaml
 from provision.machines.store import ClusterStore
+
+if TYPE_CHECKING:
+    from provision.inventory.rehearsal import Server
 
 FILE = "provision.yaml"
 
@@ -39,6 +42,7 @@ class ProjectFile:
         folder: where the command looks for copies of the shipped roles first.
         warnings: values that YAML reads differently from how they are written.
         machines: the absolute path of an inventory whose nodes become machines, or "".
+        real_servers: the servers that the cluster of a test must not reach; None for no guard.
         has_servers_of_machines: whether the file as it is written has that one under ``servers``.
         hides_secrets: whether playbooks hide the values of vaults and prompts, if it says so.
     """
@@ -54,6 +58,7 @@ class ProjectFile:
     warnings: tuple[str, ...] = ()
     machines: str = ""
     has_servers_of_machines: bool = False
+    real_servers: tuple[Server, ...] | None = None
     hides_secrets: bool | None = None
 
     @property

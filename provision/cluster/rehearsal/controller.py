@@ -1,4 +1,4 @@
-"""Keep the controller from the servers while a user's playbook or tests run in a rehearsal."""
+"""Keep the controller from the servers while a user's playbook or tests run on test machines."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from provision.agent.guard import table as tables
 from provision.agent.guard.programs import OFFLINE_VARIABLE
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import description
-from provision.cluster.rehearsal import network_addresses
+from provision.cluster.rehearsal import network_addresses, real_servers
 from provision.inventory.rehearsal import Rehearsal, Server
 from provision.machines.driver import Endpoint
 from provision.transport import guard_files
@@ -27,7 +27,7 @@ _COPY_FOLDER = "controller-ssh"
 def guarded(
     cluster: Cluster, rehearsal: Rehearsal | None = None, folders: Iterable[Path] = ()
 ) -> Iterator[None]:
-    """Lead this process and its programs to the machines. Other clusters need no guard.
+    """Lead this process and its programs to the machines, if the cluster stands for servers.
 
     Parameters:
         rehearsal: saves reading the inventory again.
@@ -37,7 +37,8 @@ def guarded(
         ProvisionError: the inventory cannot be read, or the guard cannot be installed.
     """
     if not cluster.declaration.is_rehearsal:
-        yield
+        with kept_from(cluster, real_servers.of_cluster(cluster)):
+            yield
         return
     rehearsal = rehearsal or description.of_cluster(cluster.store, cluster.declaration)
     for folder in {folder.resolve() for folder in folders}:
@@ -46,6 +47,16 @@ def guarded(
             beside = replace(cluster.declaration, playbook_folder=str(folder))
             rehearsal = _with_servers(rehearsal, description.of_cluster(cluster.store, beside))
     with table_of(cluster, rehearsal) as table, hooks.guarded(table):
+        yield
+
+
+@contextmanager
+def kept_from(cluster: Cluster, servers: Rehearsal | None) -> Iterator[None]:
+    """Keep this process and its programs from the real servers outside of a rehearsal."""
+    if servers is None:
+        yield
+        return
+    with table_of(cluster, servers) as table, hooks.guarded(table):
         yield
 
 
@@ -66,14 +77,19 @@ def _with_servers(rehearsal: Rehearsal, other: Rehearsal) -> Rehearsal:
 
 @contextmanager
 def table_of(cluster: Cluster, rehearsal: Rehearsal) -> Iterator[tables.Table]:
-    """Yield the guard's table for a rehearsal."""
-    endpoints = cluster.as_machines().endpoints
+    """Yield the guard's table for the servers that a cluster stands for."""
+    endpoints, is_rehearsal = cluster.as_machines().endpoints, cluster.declaration.is_rehearsal
     servers = [
-        _server(server, endpoints.get(server.name), cluster.store.known_hosts)
+        _server(
+            server,
+            endpoints.get(server.name),
+            cluster.store.known_hosts,
+            list(network_addresses.added(server)) if is_rehearsal else [],
+        )
         for server in rehearsal.servers
     ]
-    inventory = cluster.declaration.rehearsed_inventory
-    with new_table(servers, [inventory], rehearsal.folder) as table:
+    inventories = {machine.inventory for machine in cluster.declaration.inventory_machines}
+    with new_table(servers, sorted(inventories), rehearsal.folder) as table:
         yield table
 
 
@@ -113,7 +129,10 @@ def _copy_known_hosts(folder: Path) -> Path:
     return folder.absolute()
 
 
-def _server(server: Server, endpoint: Endpoint | None, known_hosts: Path) -> tables.Server:
+def _server(
+    server: Server, endpoint: Endpoint | None, known_hosts: Path, addresses: Sequence[str]
+) -> tables.Server:
+    """Return a row of the table. ``addresses`` are those that the machine has taken over."""
     machine = None
     if endpoint and not server.absence:
         machine = tables.Machine(
@@ -123,7 +142,7 @@ def _server(server: Server, endpoint: Endpoint | None, known_hosts: Path) -> tab
             published=list(endpoint.published.values()),
             key_files=[str(endpoint.key_file)] if endpoint.key_file else [],
             known_hosts=str(known_hosts),
-            server_addresses=list(network_addresses.added(server)),
+            server_addresses=addresses,
         )
     return tables.Server(
         hosts=server.hosts,

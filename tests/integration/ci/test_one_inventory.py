@@ -137,7 +137,7 @@ def test_the_rehearsal_and_the_job_run_side_by_side_and_contact_no_server(reposi
     )
     assert "retry_join in consul_extra_config" in output
     assert "is not contacted" in output
-    job = 'PROVISION_LIKE=provision.yaml "$SCRIPT" test site.yml; "$SCRIPT" clean'
+    job = 'PROVISION_REHEARSE=production "$SCRIPT" test site.yml; "$SCRIPT" clean'
     repository.run(f"{job}; grep -q 'greeting.*bravo' reports/verify.xml", state="job")
     assert repository.logins() == logins
 

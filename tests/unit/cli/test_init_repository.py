@@ -64,6 +64,13 @@ def test_jobs_rehearse_and_nothing_else_is_added():
     assert not read_project_file(Path.cwd()).sources
 
 
+def test_a_job_rehearses_declared_servers_and_names_the_groups_that_they_lack(capsys):
+    write({"hosts": "web", "site.yml": PLAY, "provision.yaml": "servers: [./hosts]"})
+    assert run(["init", "--with", "gitlab"]) == 0
+    assert read(".gitlab-ci.yml")["variables"]["PROVISION_REHEARSE"] == "hosts"
+    assert "add these groups to hosts" in capsys.readouterr().out
+
+
 def test_hosts_become_servers_on_request():
     assert run(["init", "--with", "servers"]) == 2
     write({"eu": "web"})

@@ -50,7 +50,7 @@ def test_machines_that_do_not_fit_are_refused_with_the_way_to_smaller_ones(unfor
     Path("hosts.ini").write_text(HOSTS)
     (unformed.folder / "full").touch()
     unformed.refuse("up hosts.ini --create --driver fake", "-e machine_memory=")
-    assert "--limit" in unformed.run("plan hosts.ini --create --driver fake")
+    assert "--limit" in unformed.run("plan hosts.ini --create --driver fake", 2)
 
 
 def test_a_rehearsal_gets_the_settings_of_the_project_that_names_its_inventory(unformed):
@@ -64,13 +64,13 @@ def test_a_rehearsal_gets_the_settings_of_the_project_that_names_its_inventory(u
     assert stored_variables(unformed.store) == {"docker_log_max_size": "7m"}
 
 
-def test_init_writes_a_project_with_machines_and_jobs_that_test_them(unformed):
+def test_init_writes_a_project_with_machines_and_jobs_that_rehearse_them(unformed):
     unformed.run("init lab --with machines --with jenkins --with github --with gitlab")
     changes = json.loads(unformed.run("plan --driver fake --json"))["changes"]
     assert [change["node"] for change in changes] == ["manager1", "web1", "db1"]
-    assert "\n  environment {\n    PROVISION_LIKE" in Path("Jenkinsfile").read_text()
-    assert "like: provision.yaml" in Path(".github/workflows/cluster.yml").read_text()
-    assert "PROVISION_LIKE: provision.yaml" in Path(".gitlab-ci.yml").read_text()
+    assert "\n  environment {\n    PROVISION_REHEARSE" in Path("Jenkinsfile").read_text()
+    assert "rehearse: inventory" in Path(".github/workflows/cluster.yml").read_text()
+    assert "PROVISION_REHEARSE: inventory" in Path(".gitlab-ci.yml").read_text()
 
 
 def test_init_describes_a_cluster_with_machines(staging):
@@ -89,9 +89,10 @@ def test_only_a_new_machine_loses_the_cached_facts_of_its_name(staging):
     assert [file.name for file in facts.iterdir()] == ["lab-node-1"]
 
 
-@pytest.mark.parametrize("nodes", ["--like hosts.ini", "--nodes 1"])
+@pytest.mark.parametrize("nodes", ["", "--nodes 1"])
 def test_a_test_and_the_programs_that_it_starts_have_their_own_fact_cache(unformed, nodes):
     Path("hosts.ini").write_text(HOSTS)
+    Path("provision.yaml").write_text("machines: hosts.ini")
     Path("ansible.cfg").write_text(
         "[defaults]\nfact_caching = jsonfile\nfact_caching_connection = facts"
     )
@@ -117,8 +118,9 @@ def test_the_inventory_of_a_test_is_read_with_the_users_caches(unformed):
         """echo '{"swarm_managers": ["web1"], "_meta": {"hostvars": {}}}'\n"""
     )
     script.chmod(0o700)
+    Path("provision.yaml").write_text("machines: hosts.sh")
     Path("ansible.cfg").write_text("[defaults]\nfact_caching = jsonfile")
     Path("site.yml").write_text("- {hosts: all, gather_facts: false, tasks: [fail: msg=reached]}")
     with mock.patch.dict(os.environ):
-        output = unformed.run("test site.yml --like hosts.sh --plain --up=--driver=fake", 2)
+        output = unformed.run("test site.yml --plain --up=--driver=fake", 2)
     assert '"reached"' in output

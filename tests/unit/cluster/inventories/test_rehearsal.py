@@ -140,9 +140,9 @@ def test_the_inventory_in_ansible_cfg_does_not_apply(project, rehearsal, contact
         ("run all -m ping -i production", "would lead away"),
         ("up root@127.0.0.1:1", "cannot have existing servers"),
         ("test site.yml --on lab --runner ansible-playbook", "cannot be kept away"),
-        ("test site.yml --like production --runner ansible-playbook", "cannot be kept away"),
-        ("test site.yml --like production --on other -i production", "outside of the throwaway"),
-        ("test site.yml --like provision.yaml --on shop", "needs a cluster of its own"),
+        ("test site.yml --on other -i production", "outside of the throwaway"),
+        ("test site.yml --on shop", "has existing servers"),
+        ("rehearse site.yml --on shop", "needs a cluster of its own"),
         ("--cluster shop up --create", "--cluster rehearsal"),
     ],
 )
