@@ -71,14 +71,14 @@ def restore(ctx: click.Context, /, name: str, yes: bool, timeout: int) -> None:
     cut, and this command returns when the cluster is healthy. The snapshot stays.
     """
     from provision.cli.console import open_output
-    from provision.cluster.commands import power, snapshot
+    from provision.cluster.commands import snapshot
 
     common = settings(ctx)
     with open_output(ctx) as output:
         snapshot.restore(
             common.workspace, common.cluster, name, consent=consent(yes=yes), output=output
         )
-        started = power.await_health(common.workspace, common.cluster, output, timeout)
+        started = snapshot.resume(common.workspace, common.cluster, name, output, timeout)
     click.echo(f"restored snapshot {name} of cluster {common.cluster}")
     if started.next_step:
         steps([started.next_step])

@@ -14,11 +14,13 @@ import json
 import re
 import secrets
 import shutil
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 from provision import __version__, whole_file
+from provision.cluster.credentials import grants
 from provision.errors import DataError, Location, UsageError, did_you_mean
 from provision.machines import state
 from provision.machines.driver import SavedDisks
@@ -61,6 +63,11 @@ class SavedCluster:
     machines: tuple[str, ...]
 
     @property
+    def directory(self) -> Path:
+        """Return the copy of the cluster's directory."""
+        return self.folder / "cluster"
+
+    @property
     def disks(self) -> SavedDisks:
         return SavedDisks(self.identity, self.folder / "disks")
 
@@ -101,7 +108,7 @@ def read(store: ClusterStore, name: str) -> SavedCluster:
 
 def read_state(store: ClusterStore, saved: SavedCluster) -> ClusterState:
     """Return the saved state. Raises DataError unless ``restore_directory`` has all it needs."""
-    folder = saved.folder / "cluster"
+    folder = saved.directory
     state_file = folder / store.state_file.name
     try:
         for path in filter(Path.is_file, folder.rglob("*")):
@@ -133,8 +140,8 @@ def begin(store: ClusterStore, name: str, machines: tuple[str, ...]) -> SavedClu
     folder = store.directory / _FOLDER / f"{_UNFINISHED}{identity}"
     saved = SavedCluster(name, folder, identity, now, __version__, machines)
     saved.disks.folder.mkdir(parents=True, mode=0o700)
-    (folder / "cluster").mkdir(mode=0o700)
-    _copy(store.directory, folder / "cluster")
+    saved.directory.mkdir(mode=0o700)
+    _copy(store.directory, saved.directory, _NOT_SAVED)
     record = {"format": FORMAT, "id": identity, "created": now, "version": __version__}
     whole_file.write(folder / _RECORD, json.dumps({**record, "machines": machines}), durable=True)
     return saved
@@ -164,15 +171,13 @@ def unfinished(store: ClusterStore) -> list[SavedDisks]:
 
 
 def restore_directory(store: ClusterStore, saved: SavedCluster) -> None:
-    """Replace the cluster's files. It always has a state, so that a restore can be repeated."""
-    for path in store.directory.iterdir():
-        if path.name in _NOT_SAVED or path == store.state_file:
-            continue
-        if path.is_dir() and not path.is_symlink():
-            shutil.rmtree(path)
-        else:
-            path.unlink()
-    _copy(saved.folder / "cluster", store.directory)
+    """Replace the cluster's files. It always has a state, so that a restore can be repeated.
+
+    The grants stay as they are, so that a revoked person does not come back.
+    """
+    kept = [*_NOT_SAVED, *grants.FOLDERS]
+    _empty(store.directory, [store.state_file, *(store.directory / name for name in kept)])
+    _copy(saved.directory, store.directory, kept)
 
 
 def restoring_marker(store: ClusterStore) -> Path:
@@ -199,11 +204,29 @@ def refuse_loss(store: ClusterStore) -> None:
         )
 
 
-def _copy(source: Path, target: Path) -> None:
-    for path in source.iterdir():
-        if path.name in _NOT_SAVED:
+def _empty(folder: Path, kept: Sequence[Path]) -> None:
+    for path in folder.iterdir():
+        if path in kept:
             continue
+        if any(path in kept_path.parents for kept_path in kept):
+            _empty(path, kept)
+        elif path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path)
+        else:
+            path.unlink()
+
+
+def _copy(source: Path, target: Path, omitted: Sequence[str]) -> None:
+    omitted_paths = {source / name for name in omitted}
+
+    def omitted_in(folder: str, names: list[str]) -> list[str]:
+        return [name for name in names if Path(folder, name) in omitted_paths]
+
+    for path in source.iterdir():
+        if path in omitted_paths:
+            continue
+        copy = target / path.name
         if path.is_dir():
-            shutil.copytree(path, target / path.name, symlinks=True)
+            shutil.copytree(path, copy, symlinks=True, ignore=omitted_in, dirs_exist_ok=True)
         elif path.is_file():
-            whole_file.write(target / path.name, path.read_bytes(), durable=True)
+            whole_file.write(copy, path.read_bytes(), durable=True)

@@ -10,6 +10,8 @@ from pathlib import Path
 from provision import grouping, whole_file
 from provision.cluster import servers, snapshot_files
 from provision.cluster.cluster import Cluster, stored_declaration
+from provision.cluster.commands import power
+from provision.cluster.commands.sharing.after_restore import apply_present_grants
 from provision.cluster.connections.each_machine import on_each_machine, raise_failures
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.changes import Effect, Kind, Verb
@@ -24,6 +26,7 @@ from provision.cluster.survey.look import look
 from provision.errors import DataError, UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.driver import INCOMPLETE, MachineState, Progress, SavingDriver
+from provision.machines.store import ClusterStore
 from provision.report.command_output import CommandOutput
 from provision.terminal import quantity
 
@@ -69,7 +72,7 @@ def restore(
     consent: Consent | None = None,
     output: CommandOutput | None = None,
 ) -> None:
-    """Replace all machines and the state with those of a snapshot. ``power.start`` has to follow.
+    """Replace all machines and the state with those of a snapshot. ``resume`` has to follow.
 
     Raises:
         UsageError: the snapshot does not exist, the cluster has existing servers or another home,
@@ -103,6 +106,16 @@ def restore(
         output=output,
         ends_restore=True,
     )
+
+
+def resume(
+    workspace: Path, cluster: str, name: str, output: CommandOutput, timeout: float
+) -> power.Started:
+    """Wait until a restored cluster is healthy, and repeat the later grants and revocations."""
+    started = power.await_health(workspace, cluster, output, timeout)
+    saved = snapshot_files.read(ClusterStore(workspace, cluster), name)
+    apply_present_grants(workspace, cluster, saved.directory, output)
+    return started
 
 
 def remove(workspace: Path, cluster: str, names: Sequence[str], progress: Progress) -> None:
@@ -270,8 +283,4 @@ def _losses(saved: SavedCluster, existing: Sequence[str]) -> list[Effect]:
     effects += [
         Effect(Verb.REPLACE, Kind.ALL, what) for what in ("services and containers", "volumes")
     ]
-    details = "access that was revoked since then works again"
-    return [
-        *effects,
-        Effect(Verb.REPLACE, Kind.PART, "the cluster's state and keys", details=details),
-    ]
+    return [*effects, Effect(Verb.REPLACE, Kind.PART, "the cluster's state and keys")]

@@ -68,6 +68,23 @@ def test_an_interrupted_restore_is_repeated_and_brings_a_removed_node_back(clust
     cluster.verify()
 
 
+def test_a_restore_does_not_bring_back_a_revoked_person(cluster):
+    def secrets():
+        return (cluster.state / "group_vars/all/secrets.yml").read_text()
+
+    keys = "cat /root/.ssh/authorized_keys /home/*/.ssh/authorized_keys 2>/dev/null; true"
+    cluster.run("cluster", "grant", "ann")
+    cluster.run("snapshot", "save", "shared")
+    known = secrets()
+    assert " ann\n" in cluster.on(3, keys)
+    cluster.run("cluster", "revoke", "ann", "--yes", "--no-rotate")
+    cluster.run("snapshot", "restore", "shared", "--yes")
+    assert " ann\n" not in cluster.on(3, keys)
+    assert secrets() != known
+    cluster.run("snapshot", "rm", "shared")
+    cluster.verify()
+
+
 def kill_while_copying(cluster):
     def copiers():
         labels = [COPYING, f"{IDENTITY}={(cluster.state / 'id').read_text().strip()}"]

@@ -8,6 +8,8 @@ import shutil
 import pytest
 
 from provision.cluster import snapshot_files
+from provision.cluster.commands import snapshot
+from provision.cluster.credentials.grants import Grants
 from tests.simulator.rehearsals import PLAIN, rehearse
 
 
@@ -33,6 +35,23 @@ def test_a_restore_asks_and_brings_back_disks_machines_and_secrets(saved):
     assert saved.machines["lab-db"].read("row") == "old"
     assert "lab-proxy" in saved.machines
     assert saved.store.read_secrets() == secrets
+
+
+def test_a_restore_keeps_the_present_grants(saved, monkeypatch):
+    grants, applied = Grants(saved.store), []
+    grants.add("ann")
+    saved.store.write_file(saved.store.directory / "tls/other.pem", "old")
+    saved.run("snapshot save second")
+    grants.forget(grants.find("ann"))
+    grants.add("bob")
+    authorities = grants.authorities()
+    saved.store.write_file(saved.store.directory / "tls/other.pem", "new")
+    monkeypatch.setattr(snapshot, "apply_present_grants", lambda *args: applied.append(args[2]))
+    saved.run("snapshot restore second --yes")
+    assert [grant.name for grant in grants.all()] == ["bob"]
+    assert grants.authorities() == authorities
+    assert (saved.store.directory / "tls/other.pem").read_text() == "old"
+    assert applied == [snapshot_files.read(saved.store, "second").directory]
 
 
 def test_a_cluster_with_existing_servers_is_refused(unformed):
