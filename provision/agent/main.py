@@ -2,6 +2,9 @@
 
 A thread reads frames in advance. This way, the agent answers pings and notices the end of the
 channel while a module runs. The main thread runs modules, because signals can interrupt it.
+
+If the connection is lost, no further request starts. The running one ends too, unless it asks to
+outlive the connection, as a playbook's task does: it may be a migration or an upgrade.
 """
 
 from __future__ import annotations
@@ -145,7 +148,7 @@ class Agent:
 
     def __init__(self, requests: int, replies: int, scratch: Optional[str] = None) -> None:
         self._stream = os.fdopen(requests, "rb", 65536)
-        self._outbox = Outbox(replies, self.close)
+        self._outbox = Outbox(replies, self._on_lost_connection)
         self._scratch = scratch
         self._alarm = Alarm()
         self._queue: queue.Queue[Tuple[Dict[str, Any], Blob]] = queue.Queue()
@@ -153,6 +156,9 @@ class Agent:
         self._login = LoginState()
         self._process = ProcessState()
         self._is_closing = False
+        self._is_connected = True
+        self._outliving_request: Optional[int] = None
+        self._arriving_request: Optional[int] = None
         self._others_ended = threading.Event()
 
     def serve(self) -> None:
@@ -166,7 +172,8 @@ class Agent:
         threading.Thread(target=self._read, daemon=True).start()
         while True:
             message, blob = self._queue.get()
-            if self._is_closing:  # Another thread waits for the programs to end.
+            self._outliving_request = message["id"] if "outlives_connection" in message else None
+            if self._is_closing or not self._is_connected:
                 self.close()
             if "id" not in message:
                 self._outbox.send(b"")  # Flush the buffered replies.
@@ -177,11 +184,12 @@ class Agent:
             finally:
                 if isinstance(blob, IncomingContent):
                     blob.drop()
-            if message.get("last"):
+            self._outliving_request = None
+            if message.get("last") or not self._is_connected:
                 self.close()
 
     def send(self, message: Dict[str, Any], blob: bytes = b"", more: bool = False) -> None:
-        """Send one frame to the controller. Ends the agent if the controller is gone.
+        """Send one frame to the controller. It is dropped if the controller is gone.
 
         Parameters:
             more: another frame follows soon, so this one may wait for it.
@@ -202,7 +210,18 @@ class Agent:
         os._exit(0)
 
     def _on_signal(self, number: int, frame: Optional[FrameType]) -> None:
-        self.close()
+        if number == signal.SIGHUP:
+            self._on_lost_connection()
+        else:
+            self.close()
+
+    def _on_lost_connection(self) -> None:
+        """End the agent, unless the main thread does that after its request."""
+        self._is_connected = False
+        self._others_ended.set()
+        request = self._outliving_request
+        if request is None or request == self._arriving_request:
+            self.close()
 
     def _read(self) -> None:
         read_exactly = protocol.reader(self._stream)
@@ -211,6 +230,8 @@ class Agent:
                 message, size = protocol.decode_head(read_exactly)
                 if "ping" in message:
                     self.send({"pong": message["ping"]})
+                elif "stop" in message:
+                    self.close()
                 elif "others_ended" in message:
                     self._others_ended.set()
                 elif size > STREAMED_SIZE:
@@ -220,11 +241,12 @@ class Agent:
                 if message.get("last"):
                     return
         except (EOFError, OSError, protocol.FrameError):
-            self.close()
+            self._on_lost_connection()
 
     def _pass_on(
         self, message: Dict[str, Any], blob: IncomingContent, read_exactly: Callable[[int], bytes]
     ) -> None:
+        self._arriving_request = message["id"]
         self._queue.put((message, blob))
         _enlarge_pipe(self._stream.fileno())
         remaining = blob.size
@@ -233,6 +255,7 @@ class Agent:
             remaining -= len(chunk)
             # Pings wait behind these bytes, so send pongs to show that the agent is alive.
             blob.feed(chunk, waiting=lambda: self.send({"pong": 0}))
+        self._arriving_request = None
 
     def _answer(self, message: Dict[str, Any], blob: Blob) -> None:
         number, chain = message["id"], message.get("chain")
@@ -280,7 +303,8 @@ class Agent:
         def end_others() -> None:
             self._others_ended.clear()
             self.send({"id": message["id"], "end_others": True})
-            self._others_ended.wait(END_OTHERS_TIMEOUT)
+            if self._is_connected:
+                self._others_ended.wait(END_OTHERS_TIMEOUT)
 
         if "job_directory" in message:
             if "others" in message:  # A job cannot reach the controller later.

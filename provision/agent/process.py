@@ -24,6 +24,7 @@ A background process may keep them open.
 
 SHOW_PROGRAM_AFTER = 2.0
 """Seconds without output after which the program's name appears in the live output."""
+_MAX_SHOWN_LENGTH = 200
 
 GRACE = 1.5
 """Seconds for which a program may clean up after SIGTERM. The controller waits a little longer."""
@@ -179,13 +180,21 @@ def _communicate(
             if quiet_until is not None and any(capture.parts for capture in captures):
                 quiet_until = None
             elif quiet_until is not None and time.monotonic() >= quiet_until:
-                emit("running: " + " ".join(name.split())[:200] + "\n")
+                emit(f"running: {_shortened(name)}\n")
                 quiet_until = None
             pause = POLL_FIRST if ready else min(pause * 2, POLL_LAST)
             ended = ended or (not ready and child.poll() is not None)
     for capture in captures:
         capture.finish()
     return captures
+
+
+def _shortened(command: str) -> str:
+    """Return a command in one line of whole words. A part of a secret would not be hidden."""
+    line = " ".join(command.split())
+    if len(line) <= _MAX_SHOWN_LENGTH:
+        return line
+    return line[:_MAX_SHOWN_LENGTH].rpartition(" ")[0] + " ..."
 
 
 def _feed(selector: selectors.BaseSelector, child: subprocess.Popen[bytes], data: bytes) -> bytes:

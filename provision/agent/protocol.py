@@ -12,8 +12,10 @@ Controller to agent:
      "as_new_login": true, to answer "outdated" if a new login would,
      "as_ansible": true, "nothing_pending": true, see ``ModuleTask``,
      "others": true, if other users have agents on the node,
+     "outlives_connection": true, to finish the module if the channel closes,
      "last": true to end the agent after the answer}
     {"last": true}                                      ends the agent after earlier requests
+    {"stop": true}                                      ends the agent and its programs at once
     {"others_ended": true}                              answers "end_others"
     {"ping": 3}                                         checks the connection while a module runs
 Agent to controller:

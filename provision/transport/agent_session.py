@@ -31,6 +31,8 @@ CHUNK_SIZE = 1 << 18
 """Larger content is sent in chunks of this size, and not copied into the packet of its request."""
 END_TIMEOUT = 10.0
 """Seconds to wait for an idle agent to exit."""
+STOP_TIMEOUT = 2.0
+"""Seconds to wait for an agent to stop its running module and exit."""
 
 
 class Outdated(Exception):
@@ -45,12 +47,14 @@ class _Pending:
         timeout: seconds that its module may run, or None for no limit.
         since: the earliest monotonic time at which the node could start the request. The node runs
             one request at a time.
+        outlives_connection: see ``Request``.
     """
 
     on_output: Callable[[str], None] | None
     future: Future[Reply]
     timeout: float | None
     since: float
+    outlives_connection: bool
     has_ended_others: bool = False
 
 
@@ -126,7 +130,11 @@ class AgentSession:
             self._last_number += 1
             number = self._last_number
             self._pending[number] = _Pending(
-                request.on_output, future, request.timeout, time.monotonic()
+                request.on_output,
+                future,
+                request.timeout,
+                time.monotonic(),
+                request.outlives_connection,
             )
         try:
             self._send(request_head(number, request, **self._fields()), request.blob)
@@ -153,7 +161,7 @@ class AgentSession:
             self.flush()
 
     def close(self) -> None:
-        self._break("the session was closed")
+        self._break("the session was closed", stops_module=True)
 
     def end(self) -> None:
         """Let the agent answer its requests, and wait until its process is gone."""
@@ -319,11 +327,19 @@ class AgentSession:
         else:
             pending.future.set_exception(outcome)
 
-    def _break(self, problem: str, hint: str | None = None, *, hang_up: bool = False) -> None:
+    def _break(
+        self,
+        problem: str,
+        hint: str | None = None,
+        *,
+        hang_up: bool = False,
+        stops_module: bool = False,
+    ) -> None:
         """End the session, and report the first reason to all waiting threads.
 
         Parameters:
             hang_up: also close the underlying connection.
+            stops_module: also stop a module that would outlive a lost connection.
         """
         with self._state_lock:
             if self._broken is None:
@@ -335,9 +351,24 @@ class AgentSession:
         # Do this before closing, which may wait for a node that accepts no data.
         for entry in pending.values():
             entry.future.set_exception(reason)
+        if stops_module and any(entry.outlives_connection for entry in pending.values()):
+            self._stop_module()
         if hang_up:
             self._hang_up()
         self._channel.close()
+
+    def _stop_module(self) -> None:
+        """Tell the agent to stop, and keep the channel open until the message has arrived."""
+
+        def tell() -> None:
+            with contextlib.suppress(OSError), self._send_lock:
+                self._unsent_frames = [protocol.encode({"stop": True})]
+                self._send_packet()
+
+        # Use another thread, because a node that accepts no data would block this one.
+        threading.Thread(target=tell, daemon=True).start()
+        if threading.current_thread() is not self._receiver:
+            self._receiver.join(STOP_TIMEOUT)
 
 
 class _TimeoutExceeded(Exception):
@@ -375,6 +406,8 @@ def request_head(number: int, request: Request, *, is_last: bool = False, **fiel
         message["nothing_pending"] = True
     if request.as_new_login:
         message["as_new_login"] = True
+    if request.outlives_connection:
+        message["outlives_connection"] = True
     if is_last:
         message["last"] = True
     return protocol.head(message, len(request.blob))

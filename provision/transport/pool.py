@@ -274,6 +274,11 @@ class SessionPool:
                 connection.leave()
         _close_all(connections)
 
+    def hang_up(self) -> None:
+        """Close the connections first, so that the nodes take that for a lost connection."""
+        _close_all(self._connections.take_all())
+        self.close()
+
     def __enter__(self) -> Self:
         return self
 

@@ -31,6 +31,7 @@ class Request:
             that it has started, and a file in this folder receives the result.
         as_ansible, nothing_pending: see ``provision.agent.task.ModuleTask``.
         as_new_login: replace the agent first if its code, its Python or its folder has changed.
+        outlives_connection: let the module end if the connection is lost. ``close`` still stops it.
     """
 
     module: str
@@ -46,6 +47,7 @@ class Request:
     as_ansible: bool = False
     nothing_pending: bool = False
     as_new_login: bool = False
+    outlives_connection: bool = False
 
 
 class Reply(NamedTuple):

@@ -146,6 +146,7 @@ class Run:
     def _watch(self) -> None:
         while not self._ended.wait(CONTROLLER_TIMEOUT / 6):
             if time.monotonic() - self._last_contact > CONTROLLER_TIMEOUT:
+                self._pool.hang_up()  # Nobody has asked to stop the running tasks.
                 end(self._number)
 
 

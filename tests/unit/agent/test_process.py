@@ -88,4 +88,6 @@ def test_the_error_of_a_failed_program_contains_its_output() -> None:
 def test_a_silent_program_is_reported_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(process, "SHOW_PROGRAM_AFTER", 0.05)
     assert run(["sleep", "0.5"])[3] == ["running: sleep 0.5\n"]
+    long_command = ["sh", "-c", "sleep 0.5", "password=" + "s3cret" * 40]
+    assert run(long_command)[3] == ["running: sh -c sleep 0.5 ...\n"]
     assert run("echo said; sleep 0.5")[3] == ["said\n"]
