@@ -42,7 +42,7 @@ AS_ANSIBLE = "PROVISION_AS_ANSIBLE"
 HIDE_SECRETS = "PROVISION_HIDE_SECRETS"
 """The environment variable that shows the values of vaults and prompts if it is 0."""
 OVERWRITE = "PROVISION_OVERWRITE"
-"""The environment variable that lets a rehearsal replace fetched files and stored passwords."""
+"""The environment variable that lets a rehearsal replace fetched files."""
 OPTIONS = {
     "become_method": "become_method",
     "become_password_file": "become_password_file",

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from provision.cli.context import Settings
 from provision.cli.password_options import without_duplicates
 from provision.errors import UsageError
 
@@ -61,7 +60,7 @@ _SCHEDULER = (
         "--scheduler",
         metavar="ADDRESS",
         help="Connect to the hosts from the workers of a Dask cluster, at tls://HOST:PORT or "
-        "tcp://HOST:PORT.",
+        "tcp://HOST:PORT on loopback.",
     ),
     click.option(
         "--scheduler-ca", type=_FILE, metavar="FILE", help="CA certificate of the Dask cluster."
@@ -148,7 +147,7 @@ def scheduler_from(
     return Scheduler(address, ca, cert, key)
 
 
-def remote_sessions(scheduler: Scheduler, common: Settings | None = None) -> DaskSessions:
+def remote_sessions(scheduler: Scheduler) -> DaskSessions:
     """Return sessions that connect to hosts from the workers of a Dask cluster.
 
     Raises:
@@ -156,4 +155,4 @@ def remote_sessions(scheduler: Scheduler, common: Settings | None = None) -> Das
     """
     from provision.transport.dask.scheduler import dask_sessions
 
-    return dask_sessions(scheduler, (common or Settings()).show_warning)
+    return dask_sessions(scheduler)

@@ -13,9 +13,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from provision.cli.ansible_cfg import AnsibleSettings, read_settings
-from provision.machines import places
+from provision.cli.context import DEFAULT_CLUSTER, Settings
+from provision.machines import places, rehearsal_passwords
 
 if TYPE_CHECKING:
+    from provision.agent.guard.password_store import PasswordStore
     from provision.inventory import Inventory
     from provision.runner.files.fetched import FetchedFiles
 
@@ -90,6 +92,26 @@ def isolation_of(inventory: Inventory) -> Isolation | None:
     else:
         folder = _cluster_folder(inventory, places.PLATFORMS_FILE)
     return Isolation(folder) if folder else None
+
+
+def stands_in_for_hosts(options: Settings, inventory: Inventory) -> bool:
+    """Return whether an inventory's machines have the names of real hosts.
+
+    The machines that provision.yaml declares are the project's hosts, and stand in for no others.
+    """
+    if inventory.confined_to is None:
+        return False
+    is_declared = (options.file.name or DEFAULT_CLUSTER) == options.cluster
+    return not (is_declared and options.file.machines)
+
+
+def password_store(options: Settings, inventory: Inventory) -> PasswordStore | None:
+    """Return the value of ``RunOptions.password_store``."""
+    if inventory.rehearsal is None and not stands_in_for_hosts(options, inventory):
+        return None
+    folder = _cluster_folder(inventory, places.INVENTORY)
+    assert folder is not None  # Only a cluster confines an inventory.
+    return rehearsal_passwords.store_in(folder)
 
 
 def fetched_files(inventory: Inventory, configured: AnsibleSettings) -> FetchedFiles | None:

@@ -37,7 +37,7 @@ from provision.cli.console import configured_console
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.inventory import default_sources, sources_option
-from provision.cli.isolation import isolation_of
+from provision.cli.isolation import isolation_of, password_store
 from provision.cli.rehearsal_vault import playbook_vault
 from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.cli.vault_passwords import vault_options
@@ -238,7 +238,7 @@ def command(
             loaded_playbooks = reader.playbooks_while_connecting(inventory, options, sessions)
         else:
             loaded_playbooks = reader.playbooks()
-            sessions = stack.enter_context(remote_sessions(dask_cluster, common))
+            sessions = stack.enter_context(remote_sessions(dask_cluster))
         if needs_clusters_roles(whole, inventory, loaded_playbooks):
             inventory = reader.inventory(sources, WholeInventory(as_written=False))
         stack.enter_context(guarded(inventory, loaded_playbooks))
@@ -308,6 +308,7 @@ def _stored_data(
         "pending_handlers": pending_handlers,
         "fact_cache": fact_cache,
         "rehearsal": rehearsals_files(common, inventory),
+        "password_store": password_store(common, inventory),
     }
 
 
@@ -415,6 +416,7 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
         facts_modules=configured.get("facts_modules", ()),
         fact_cache=values["fact_cache"],
         rehearsal=values["rehearsal"],
+        password_store=values["password_store"],
         start_at_task=values["start_at_task"],
         force_handlers=values["force_handlers"],
         error_on_missing_handler=configured.get("error_on_missing_handler", True),

@@ -21,6 +21,7 @@ from provision.cli.cluster_inventory import (
 )
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.inventory import configured_inventory, default_sources, sources_option
+from provision.cli.isolation import password_store
 from provision.cli.rehearsal_vault import playbook_vault
 from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.errors import PlaybookError, UsageError
@@ -122,6 +123,7 @@ def command(
         timeout=configured.get("timeout"),
         verbosity=common.verbosity,
         rehearsal=rehearsals_files(common, inventory),
+        password_store=password_store(common, inventory),
         config_file=configured.file,
         hides_secrets=configured.hides_secrets,
     )

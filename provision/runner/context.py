@@ -198,6 +198,7 @@ class TaskContext:
             as_ansible=self.run.options.as_ansible,
             nothing_pending=self.nothing_pending,
             as_new_login=True,
+            outlives_connection=self.run.options.outlives_connection,
         )
 
     def result_of(self, reply: Reply) -> Result:

@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from provision.errors import UsageError
 from provision.runner.fact_cache import FactCache
 from provision.runner.files.fetched import FetchedFiles
+
+if TYPE_CHECKING:
+    from provision.agent.guard.password_store import PasswordStore
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -65,10 +68,12 @@ class RunOptions:
         remote_tmp: The default of ``ansible_remote_tmp``.
         inject_facts: Also offer facts as variables, such as ``ansible_hostname``.
         rehearsal: Set if the hosts have the names of real ones. ``fetch`` then replaces only these
-            files, and lookups replace no stored password.
+            files.
+        password_store: Replaces the stored passwords of real hosts.
         config_file: The ansible.cfg that these options follow.
         hides_secrets: Hide the values of vaults and prompts in all events, and the diffs of tasks
             that use them.
+        outlives_connection: A node finishes its running task if the connection is lost.
     """
 
     check: bool = False
@@ -119,8 +124,10 @@ class RunOptions:
     remote_tmp: str | None = None
     inject_facts: bool = True
     rehearsal: FetchedFiles | None = None
+    password_store: PasswordStore | None = None
     config_file: Path | None = None
     hides_secrets: bool = True
+    outlives_connection: bool = True
 
     def __post_init__(self) -> None:
         if self.forks < 1:

@@ -77,7 +77,7 @@ class RunState:
             settings=magic.settings(options),
             deprecate=lambda message, at: self.warn(message, at, deprecation=True),
             secrets=self.secrets,
-            is_rehearsal=options.rehearsal is not None,
+            password_store=options.password_store,
         )
         self.recap: dict[str, Tally] = {}
         self.custom_stats: dict[str, dict[str, Any]] = {}

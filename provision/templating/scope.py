@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from jinja2.utils import missing
 
@@ -21,6 +21,9 @@ from provision.templating.names import CONTROLLER, names_mentioned, names_used
 from provision.templating.reads import current
 from provision.templating.undefined import error_placeholder
 from provision.templating.values import OMIT
+
+if TYPE_CHECKING:
+    from provision.agent.guard.password_store import PasswordStore
 
 _UNKNOWN = object()
 _VOLATILE = frozenset({CONTROLLER, "hostvars"})
@@ -50,7 +53,7 @@ class Renderer(Protocol):
     def settings(self) -> Mapping[str, Any]: ...
 
     @property
-    def is_rehearsal(self) -> bool: ...
+    def password_store(self) -> PasswordStore | None: ...
 
     def evaluate(self, text: str, scope: Scope, *, at: Location | None = None) -> Any: ...
 

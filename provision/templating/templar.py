@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from jinja2 import Environment
 
@@ -42,6 +42,9 @@ from provision.templating.undefined import (
 )
 from provision.templating.values import OMIT, FallbackTemplate, has_markers, is_template
 
+if TYPE_CHECKING:
+    from provision.agent.guard.password_store import PasswordStore
+
 _MUTATING_CALL = re.compile(
     r"\.(append|clear|extend|insert|pop|popitem|remove|reverse|setdefault|sort|update)\s*\("
 )
@@ -61,7 +64,7 @@ class Templar:
         settings: the values that the lookup ``config`` returns, by their names in Ansible.
         deprecate: receives warnings about syntax that ansible-core will stop accepting.
         secrets: the values that the run hides in its output.
-        is_rehearsal: real hosts use the same stored passwords, so lookups must not replace them.
+        password_store: replaces the stored passwords of real hosts in a rehearsal.
     """
 
     def __init__(
@@ -73,9 +76,9 @@ class Templar:
         settings: Mapping[str, Any] | None = None,
         deprecate: Deprecate = lambda message, at: None,
         secrets: Secrets | None = None,
-        is_rehearsal: bool = False,
+        password_store: PasswordStore | None = None,
     ) -> None:
-        self.is_rehearsal = is_rehearsal
+        self.password_store = password_store
         self.secrets = secrets
         self._deprecate = deprecate
         self.vault = vault

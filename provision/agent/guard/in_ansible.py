@@ -16,6 +16,7 @@ from typing import Any, Callable, Dict, List, NamedTuple, Optional, Sequence
 from . import active, children, known_hosts
 from .fetch_records import record_name
 from .libraries import after_import
+from .password_store import PasswordStore
 from .refusal import Refused
 from .table import HOST_VARIABLE, Table
 
@@ -33,13 +34,14 @@ class Settings(NamedTuple):
     Parameters:
         report: a file that gets ``CONFINED``, and the reason if Ansible cannot be confined.
         left_out: ``Inventory.left_out``.
-        fetched: the folder of ``FetchedFiles``. Empty if a rehearsal may replace files and
-            passwords.
+        fetched: the folder of ``FetchedFiles``. Empty if a rehearsal may replace files.
+        passwords: the fields of the ``PasswordStore``. Empty if no lookup runs.
     """
 
     report: str
     left_out: Sequence[str] = ()
     fetched: str = ""
+    passwords: Sequence[str] = ()
 
 
 def install(table: Table, settings: str) -> None:
@@ -207,18 +209,25 @@ class _Confinement:
     # data of real hosts
 
     def _lookup(self, get: Any, *arguments: Any, **options: Any) -> Any:
-        def update_password(update: Any) -> Any:
-            if lookup.paramvals["overwrite"]:
-                raise _error(
-                    "AnsibleError",
-                    "a rehearsal does not run `passwordstore` with overwrite, because real hosts "
-                    "may use the stored password; set PROVISION_OVERWRITE=1 if none does",
-                )
-            return update()
+        def with_own_file(parse: Any, term: str) -> Any:
+            name, settings = parse(term)
+            path = lookup._loader.path_dwim(name)
+            if path == os.devnull:
+                return name, settings
+            return store.file_for(path), {**settings, "seed": store.seed_for(path)}
+
+        def own_entries(run: Any, terms: Any, variables: Any = None, **settings: Any) -> Any:
+            return [store.entry(term, settings) for term in terms]
 
         lookup = get(*arguments, **options)
-        if self._settings.fetched and type(lookup).__module__.endswith(".passwordstore"):
-            _wrap(lookup, "update_password", update_password)
+        if not self._settings.passwords:
+            return lookup
+        store = PasswordStore(*self._settings.passwords)
+        module = type(lookup).__module__
+        if module == "ansible.plugins.lookup.password":
+            _wrap(lookup, "_parse_parameters", with_own_file)
+        elif module.endswith(".passwordstore"):
+            _wrap(lookup, "run", own_entries)
         return lookup
 
     def _protect_files(self, action: Any) -> None:

@@ -15,6 +15,7 @@ from provision.cluster.model.declaration import Declaration
 from provision.errors import ProvisionError, TemplateError
 from provision.inventory import Host
 from provision.inventory.rehearsal import Server
+from provision.machines import rehearsal_passwords
 from provision.machines.store import ClusterStore
 from provision.runner.connections import resolver
 from provision.runner.keywords import render_keyword
@@ -64,13 +65,16 @@ class LoginReader:
         self.inventory = description.beside_playbook(store, path, folder)
         self.options = options or command_options(path)
         self._extra = {"playbook_dir": folder, **self.options.extra_vars}
-        self.templar = Templar(vault=self.inventory.vault)
+        self._passwords = rehearsal_passwords.store_in(store.directory)
+        self.templar = Templar(vault=self.inventory.vault, password_store=self._passwords)
 
     def scope(self, host: str, play_variables: Mapping[str, Any] = {}) -> Scope:
         """Return the variables of a host in a play."""
         extra = {**play_variables, **self._extra}
         own = self.inventory.hosts.get(host) or Host(host)
-        return source.scope_of(self.inventory, own, extra, self.inventory.vault)
+        return source.scope_of(
+            self.inventory, own, extra, self.inventory.vault, password_store=self._passwords
+        )
 
     def of_server(self, server: Server) -> list[Login]:
         """Return the login of each of a server's hosts, as the inventory has it."""

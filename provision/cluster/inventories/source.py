@@ -19,6 +19,7 @@ from provision.machines.store import ClusterStore
 from provision.paths import is_missing
 
 if TYPE_CHECKING:
+    from provision.agent.guard.password_store import PasswordStore
     from provision.templating import Scope
 
 _loaded: WeakKeyDictionary[ClusterStore, dict[str, Inventory]] = WeakKeyDictionary()
@@ -97,18 +98,20 @@ def scope_of(
     extra: Mapping[str, Any],
     vault: Vault | None,
     facts: Callable[[str], Mapping[str, Any]] = lambda name: {},
+    password_store: PasswordStore | None = None,
 ) -> Scope:
     """Return the variables of a host, each rendered on first use.
 
     Parameters:
         extra: variables with the highest precedence.
         facts: returns what else is known about a host, such as its address.
+        password_store: replaces the stored passwords of real hosts.
     """
     # Commands that only read do not need Jinja, which is slow to import.
     from provision.runner.variables.magic import HostVars, inventory_paths
     from provision.templating import Templar
 
-    templar = Templar(vault=vault)
+    templar = Templar(vault=vault, password_store=password_store)
 
     def scope(host: Host) -> Scope:
         magic = {

@@ -15,7 +15,7 @@ from provision.templating.lookups.base import Lookup, Request
 from provision.templating.lookups.external import EXTERNAL
 from provision.templating.lookups.files import FILES
 from provision.templating.lookups.lists import LISTS
-from provision.templating.lookups.passwords import PASSWORDS, refuse_overwrite
+from provision.templating.lookups.passwords import PASSWORDS, passwordstore
 from provision.templating.lookups.variables import VARIABLES
 from provision.templating.plugins import PLUGINS, how_to_get
 from provision.templating.reads import current
@@ -43,7 +43,13 @@ def find_lookup(name: str) -> Lookup:
             f"The lookup plugin '{name}' was not found",
             hint=how_to_get(name) or did_you_mean(short_name, LOOKUPS),
         )
-    return lambda request: run(request.terms, request.options, request.scope)
+
+    def plugin(request: Request) -> list[Any]:
+        return run(request.terms, request.options, request.scope)
+
+    if short_name.rpartition(".")[2] == "passwordstore":
+        return lambda request: passwordstore(request, plugin)
+    return plugin
 
 
 def undefined_argument(
@@ -88,7 +94,6 @@ def look_up(
         raise TemplateError(f"the lookup '{name}' is called without variables")
     request = Request(short_name, list(terms), lookup_options, scope, errors == "strict")
     try:
-        refuse_overwrite(request)
         results = list(function(request))
     except (TemplateError, OSError, ValueError, TypeError, LookupError) as error:
         if errors == "ignore":

@@ -29,10 +29,19 @@ def file(request: Request) -> list[Any]:
     options = request.take(rstrip=True, lstrip=False)
     texts = []
     for name in request.texts():
-        text = request.read(request.find(name))
+        text = request.read(_rehearsals_password(request, name) or request.find(name))
         text = text.rstrip() if options["rstrip"] else text
         texts.append(text.lstrip() if options["lstrip"] else text)
     return texts
+
+
+def _rehearsals_password(request: Request, name: str) -> Path | None:
+    """Return the file that the lookup ``password`` has written in place of this one, if any."""
+    store = request.scope.templar.password_store
+    if store is None:
+        return None
+    places = (Path(store.file_for(str(place))) for place in request.places(name, "files"))
+    return next(filter(Path.is_file, places), None)
 
 
 def unvault(request: Request) -> list[Any]:

@@ -1,6 +1,6 @@
 """The lookup ``password``, which generates passwords and stores them in files.
 
-A rehearsal uses the stored passwords of real hosts, as it uses their vault, but replaces none.
+A rehearsal neither reads nor writes the passwords of real hosts, but has its own store.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from provision import whole_file
-from provision.agent.spec import TRUE_WORDS
 from provision.errors import TemplateError, did_you_mean
 from provision.templating.crypt import hash_password, salt_length
 from provision.templating.lazy import finalize
@@ -38,26 +37,26 @@ def password(request: Request) -> list[Any]:
         path, options = _parse(term)
         options = request.take(**{**_OPTIONS, **options})
         file = Path(request.scope.get("playbook_dir", ""), Path(path).expanduser())
-        passwords.append(_password(file, options, request.scope.templar.is_rehearsal))
+        store = request.scope.templar.password_store
+        if store is not None and str(file) != os.devnull:
+            seed = store.seed_for(str(file))
+            options = {**options, "seed": seed, "salt_seed": f"salt {seed}"}
+            file = Path(store.file_for(str(file)))
+        passwords.append(_password(file, options))
     return passwords
 
 
-def refuse_overwrite(request: Request) -> None:
-    """Raise TemplateError if `passwordstore` would replace a password in a rehearsal."""
-    if request.name.rpartition(".")[2] != "passwordstore" or not request.scope.templar.is_rehearsal:
-        return
-    overwrite = finalize(request.options.get("overwrite", False))
-    for term in request.texts():
-        for word in term.split()[1:]:
-            if word.startswith("overwrite="):
-                overwrite = word.removeprefix("overwrite=")
-        if str(overwrite).strip().lower() in TRUE_WORDS:
-            raise TemplateError(
-                "a rehearsal does not run `passwordstore` with overwrite, because real hosts may "
-                "use the stored password",
-                hint="write `overwrite=not cluster_is_created | default(false)`; set "
-                "PROVISION_OVERWRITE=1 if no real host uses this password",
-            )
+def passwordstore(request: Request, plugin: Lookup) -> list[Any]:
+    """Return the entries of the plugin ``passwordstore``, or those of a rehearsal's store."""
+    store = request.scope.templar.password_store
+    if store is None:
+        entries = plugin(request)
+    else:
+        options = {name: finalize(value) for name, value in request.options.items()}
+        entries = [store.entry(term, options) for term in request.texts()]
+    USED_PASSWORDS.update(entry for entry in entries if isinstance(entry, str))
+    note_secret()
+    return entries
 
 
 def _parse(term: str) -> tuple[str, dict[str, Any]]:
@@ -73,7 +72,7 @@ def _parse(term: str) -> tuple[str, dict[str, Any]]:
     return " ".join([first, *(word for word in words if "=" not in word)]), options
 
 
-def _password(path: Path, options: dict[str, Any], is_rehearsal: bool) -> str:
+def _password(path: Path, options: dict[str, Any]) -> str:
     uses_file = str(path) != os.devnull
     encrypt = options["encrypt"]
     with _FILES_LOCK:
@@ -82,7 +81,8 @@ def _password(path: Path, options: dict[str, Any], is_rehearsal: bool) -> str:
         if text is None:
             text = _random(int(options["length"]), _alphabet(options["chars"]), options["seed"])
         if encrypt and salt is None:
-            salt = _random(salt_length(str(encrypt)), string.ascii_letters + string.digits, None)
+            alphabet = string.ascii_letters + string.digits
+            salt = _random(salt_length(str(encrypt)), alphabet, options.get("salt_seed"))
         if encrypt and options["ident"]:
             if ident not in (None, str(options["ident"])):
                 raise TemplateError(
@@ -93,14 +93,6 @@ def _password(path: Path, options: dict[str, Any], is_rehearsal: bool) -> str:
         if uses_file and (text, salt, ident) != stored:
             content = f"{text} salt={salt}" if salt else text
             _store(path, f"{content} ident={ident}" if ident else content)
-    if is_rehearsal and uses_file and stored[0] is None:
-        import logging  # imported here because it takes 3 ms
-
-        logging.getLogger("provision.lookup").warning(
-            "[WARNING]: this rehearsal has generated the password in %s, which a run on real hosts "
-            "would use too; delete the file after the rehearsal to give them a new one",
-            path,
-        )
     USED_PASSWORDS.add(text)
     note_secret()
     return hash_password(text, str(encrypt), salt, ident=ident) if encrypt else text

@@ -30,7 +30,7 @@ class Scheduler:
     """A Dask scheduler.
 
     Parameters:
-        address: ``tcp://HOST:PORT`` or ``tls://HOST:PORT``.
+        address: ``tls://HOST:PORT``, or ``tcp://HOST:PORT`` on loopback.
         ca, cert, key: files for TLS, or None for Dask's own configuration.
     """
 
@@ -40,14 +40,14 @@ class Scheduler:
     key: str | None = None
 
 
-def dask_sessions(scheduler: Scheduler, warn: Callable[[str], None]) -> DaskSessions:
+def dask_sessions(scheduler: Scheduler) -> DaskSessions:
     """Return sessions on the scheduler's current workers.
 
     Raises:
-        UsageError: Dask is not installed, the scheduler does not answer or has no workers, or the
-            workers run another version of provision or Python.
+        UsageError: Dask is not installed, the scheduler does not answer or has no workers, the
+            workers run another version of provision or Python, or a network would see the data.
     """
-    address = _valid_address(scheduler, warn)
+    address = _valid_address(scheduler)
     client = _connect(scheduler, address)
     try:
         workers = sorted(client.scheduler_info(n_workers=-1)["workers"])
@@ -56,6 +56,8 @@ def dask_sessions(scheduler: Scheduler, warn: Callable[[str], None]) -> DaskSess
                 f"the scheduler at {address} has no workers",
                 hint=f"start workers with `dask worker {address}`",
             )
+        for worker_address in workers:
+            _require_encryption(worker_address, "worker")
         _require_same_version(client)
         run = secrets.token_hex(8)
         links = [WorkerLink(client, address, run) for address in workers]
@@ -65,7 +67,7 @@ def dask_sessions(scheduler: Scheduler, warn: Callable[[str], None]) -> DaskSess
     return DaskSessions(links, lambda: _close(client))
 
 
-def _valid_address(scheduler: Scheduler, warn: Callable[[str], None]) -> str:
+def _valid_address(scheduler: Scheduler) -> str:
     parts = urlsplit(scheduler.address)
     try:
         is_valid = parts.scheme in ("tcp", "tls") and bool(parts.hostname and parts.port)
@@ -90,12 +92,21 @@ def _valid_address(scheduler: Scheduler, warn: Callable[[str], None]) -> str:
             f"{scheduler.address} is not encrypted, but certificates were given for it",
             hint=f"use --scheduler tls://{parts.netloc}",
         )
-    if parts.scheme == "tcp" and not _is_loopback(str(parts.hostname)):
-        warn(
-            f"the connection to {scheduler.address} is not encrypted: others on the network can "
-            "read and change the data for nodes, including keys and secrets; use tls://"
-        )
+    _require_encryption(scheduler.address, "scheduler")
     return scheduler.address
+
+
+def _require_encryption(address: str, role: str) -> None:
+    """Refuse a scheduler or a worker that is reached over a network without TLS."""
+    parts = urlsplit(address)
+    if parts.scheme == "tls" or _is_loopback(str(parts.hostname)):
+        return
+    raise UsageError(
+        f"the connection to the Dask {role} at {address} is not encrypted, so others on the "
+        "network could read and change the SSH keys and the secrets of tasks",
+        hint="start Dask with `--protocol tls`, and use --scheduler tls://HOST:PORT with "
+        "--scheduler-ca, --scheduler-cert and --scheduler-key",
+    )
 
 
 def _is_loopback(host: str) -> bool:

@@ -28,6 +28,7 @@ PLAY = """
     - command: sleep {{ seconds }}
 """
 FIND_SLEEP = "- hosts: all\n  tasks:\n    - command: pgrep -f '^sleep 987'\n"
+END_SLEEP = FIND_SLEEP.replace("pgrep", "pkill")
 CLEANUP = "- hosts: all\n  tasks:\n    - file: {path: '{{ item }}', state: absent}\n      loop: "
 CLEANUP += "[/root/killed-conf, /root/killed-restarted]\n"
 
@@ -55,10 +56,7 @@ def start_play(node: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ca
 
 
 def programs_end(start_play: Callable[..., Any]) -> bool:
-    """Return whether the programs on the node end within a minute.
-
-    The agent kills them when it notices that its channel is closed.
-    """
+    """Return whether the programs on the node end within a minute."""
     return eventually(lambda: start_play(FIND_SLEEP).wait() == 2, timeout=60)
 
 
@@ -68,10 +66,12 @@ def test_the_next_run_starts_the_handlers_of_a_killed_run(start_play: Callable[.
     for line in killed.stdout:
         if line.startswith("TASK [command]"):
             break
-    time.sleep(1)
+    time.sleep(3)
     killed.send_signal(signal.SIGKILL)
     killed.wait()
     assert list(Path("state/handlers").iterdir())
+    time.sleep(2)
+    assert start_play(END_SLEEP).wait() == 0  # The command has outlived its connection.
     assert programs_end(start_play)
 
     next_run = start_play(PLAY, "-e", "seconds=0")

@@ -93,14 +93,17 @@ def test_play_and_run_share_a_login_until_it_is_reset(tmp_path, shell, sockets):
     assert first == second != third
 
 
-def test_a_killed_run_leaves_no_agent_and_no_task(shell, tmp_path):
-    argv = [sys.executable, "-m", "provision", "run", "all", "-i", "kept,", "-a", "sleep 200"]
+def test_a_killed_run_finishes_its_task_and_leaves_no_agent(shell, tmp_path):
+    task = ["-m", "shell", "-a", "until [ -e killed ]; do sleep 1; done; sleep 3; touch finished"]
+    argv = [sys.executable, "-m", "provision", "run", "all", "-i", "kept,", *task]
     with subprocess.Popen(
         argv, cwd=tmp_path, env={**os.environ, "ANSIBLE_SSH_ARGS": PERSIST}
     ) as run:
         eventually(lambda: shell("pgrep -u kept sleep", check=False), interval=0.1)
         run.kill()
+    shell("touch ~kept/killed")
     eventually(lambda: not shell(f"{AGENTS}; pgrep -u kept sleep", check=False), timeout=30)
+    assert shell("ls ~kept/finished")
 
 
 def test_the_ssh_configuration_keeps_a_login_behind_a_jump_host(home, sockets):

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.agent.test_agent_loop import has_ended
 from tests.waiting import eventually
 
 PYTHON = Path(sys.executable).resolve()
@@ -122,4 +123,18 @@ def test_after_ctrl_c_a_command_cleans_up_and_one_that_stays_is_killed(home):
             return True
 
     eventually(is_gone, timeout=30)
+    assert not (home / "later").exists()
+
+
+def test_a_command_runs_to_its_end_after_the_connection_is_lost(home):
+    script = """
+    echo $PPID > ~/agent; mv ~/agent ~/started
+    until [ -e ~/lost ]; do sleep 0.05; done; sleep 2; seq 100000; touch ~/finished
+    """
+    with start(home, [{"shell": script}, {"shell": "touch ~/later"}]) as process:
+        eventually((home / "started").exists, timeout=60)
+        process.kill()
+    (home / "lost").touch()
+    eventually((home / "finished").exists, timeout=30)
+    assert has_ended(int((home / "started").read_text()))
     assert not (home / "later").exists()

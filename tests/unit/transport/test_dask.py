@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -169,21 +170,21 @@ def test_copied_keys_are_removed_after_the_connection(tmp_path: Path) -> None:
 @pytest.mark.parametrize("address", ["127.0.0.1:8786", "tcp://host", "ucx://host:1", "tcp://h:x"])
 def test_an_address_needs_a_protocol_and_a_port(address: str) -> None:
     with pytest.raises(UsageError, match="is not the address of a scheduler"):
-        dask_sessions(Scheduler(address), print)
+        dask_sessions(Scheduler(address))
 
 
 def test_certificates_need_three_files_and_tls(tmp_path: Path) -> None:
     file = tmp_path / "any.pem"
     file.touch()
     with pytest.raises(UsageError, match="needs three files"):
-        dask_sessions(Scheduler("tls://h:1", ca="ca.pem"), print)
+        dask_sessions(Scheduler("tls://h:1", ca="ca.pem"))
     with pytest.raises(UsageError, match="there is no file"):
-        dask_sessions(Scheduler("tls://h:1", "absent.pem", str(file), str(file)), print)
+        dask_sessions(Scheduler("tls://h:1", "absent.pem", str(file), str(file)))
     with pytest.raises(UsageError, match="is not encrypted"):
-        dask_sessions(Scheduler("tcp://h:1", *[str(file)] * 3), print)
+        dask_sessions(Scheduler("tcp://h:1", *[str(file)] * 3))
 
 
-def test_unencrypted_connections_to_other_machines_cause_a_warning(
+def test_unencrypted_connections_to_other_machines_are_refused(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     from provision.transport.dask import scheduler
@@ -192,11 +193,20 @@ def test_unencrypted_connections_to_other_machines_cause_a_warning(
         raise UsageError("not here")
 
     monkeypatch.setattr(scheduler, "_connect", refuse)
-    warnings: list[str] = []
     for address in ("tcp://127.0.0.1:1", "tcp://localhost:1", "tls://192.0.2.1:1"):
         with pytest.raises(UsageError, match="not here"):
-            dask_sessions(Scheduler(address), warnings.append)
-    assert warnings == []
-    with pytest.raises(UsageError, match="not here"):
-        dask_sessions(Scheduler("tcp://192.0.2.1:1"), warnings.append)
-    assert "not encrypted" in warnings[0]
+            dask_sessions(Scheduler(address))
+    with pytest.raises(UsageError, match=r"scheduler at .* is not encrypted"):
+        dask_sessions(Scheduler("tcp://192.0.2.1:1"))
+
+
+def test_a_scheduler_on_loopback_does_not_excuse_unencrypted_workers(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    dask = Mock()
+    dask.scheduler_info.return_value = {"workers": {WORKER: {}, "tcp://192.0.2.1:1": {}}}
+    monkeypatch.setattr("provision.transport.dask.scheduler._connect", lambda *args: dask)
+    with pytest.raises(UsageError, match=r"worker at tcp://192\.0\.2\.1:1 is not encrypted"):
+        dask_sessions(Scheduler("tcp://127.0.0.1:1"))
+    dask.run.assert_not_called()
+    dask.close.assert_called_once()

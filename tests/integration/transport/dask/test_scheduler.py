@@ -113,7 +113,7 @@ class Recorder:
 
 @pytest.fixture
 def sessions(dask: DaskCluster) -> Iterator[Sessions]:
-    sessions = dask_sessions(Scheduler(dask.address), print)
+    sessions = dask_sessions(Scheduler(dask.address))
     yield sessions
     sessions.close()
 
@@ -280,11 +280,11 @@ def test_a_scheduler_is_reached_over_tls_and_needs_workers(
         paths = (str(files[name]) for name in ("ca", "client", "client-key"))
         scheduler = Scheduler(cluster.address, *paths)
         with pytest.raises(UsageError, match="has no workers"):
-            dask_sessions(scheduler, print)
+            dask_sessions(scheduler)
         with pytest.raises(UsageError, match="no Dask scheduler answers"):
-            dask_sessions(Scheduler(cluster.address.replace("tls", "tcp")), print)
+            dask_sessions(Scheduler(cluster.address.replace("tls", "tcp")))
         cluster.add_workers(1)
-        sessions = dask_sessions(scheduler, print)
+        sessions = dask_sessions(scheduler)
         recorder = play("- hosts: ada\n  gather_facts: false\n  tasks: [ping: ]\n", sessions)
         sessions.close()
         assert recorder.last("ada").status is Status.OK
@@ -297,7 +297,7 @@ def test_unreachable_schedulers_and_workers_of_another_version_are_refused(
 ) -> None:
     with pytest.raises(UsageError, match=r"no Dask scheduler answers at tcp://127\.0\.0\.1:9"):
         monkeypatch.setattr("provision.transport.dask.scheduler.CONNECT_TIMEOUT", 1)
-        dask_sessions(Scheduler("tcp://127.0.0.1:9"), print)
+        dask_sessions(Scheduler("tcp://127.0.0.1:9"))
     identity = worker.identify()
     for key, value, message in (
         ("provision", "9.9", "has provision .*, not 9.9"),
@@ -309,7 +309,7 @@ def test_unreachable_schedulers_and_workers_of_another_version_are_refused(
             lambda key=key, value=value: {**identity, key: value},
         )
         with pytest.raises(UsageError, match=message):
-            dask_sessions(Scheduler(dask.address), print)
+            dask_sessions(Scheduler(dask.address))
 
 
 def _lines_without_times(text: str) -> list[str]:

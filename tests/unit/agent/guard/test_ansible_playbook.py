@@ -95,7 +95,7 @@ def test_another_user_is_guarded(lab, runner, monkeypatch):
     assert tasks.mismatches_of_another_user(run) == []
 
 
-def test_a_stored_password_is_read_but_not_overwritten(lab, runner, monkeypatch):
+def test_the_passwords_of_real_hosts_are_neither_read_nor_written(lab, runner, monkeypatch):
     lab.project.write("store/db.gpg", "")
     lab.project.write("bin/pass", '#!/bin/sh\n[ "$1" != insert ] || touch "$0.changed"\necho old')
     (lab.project.folder / "bin/pass").chmod(0o755)
@@ -103,9 +103,12 @@ def test_a_stored_password_is_read_but_not_overwritten(lab, runner, monkeypatch)
     monkeypatch.setenv("PASSWORD_STORE_DIR", str(lab.project.folder / "store"))
     lookup = "{{ lookup('community.general.passwordstore', 'db', overwrite=%s) }}"
     steps = {name: {"debug": {"msg": lookup % (name == "write")}} for name in ("read", "write")}
+    lab.project.write("db", "old")
+    for name in ("db", "new"):
+        steps[name] = {"debug": {"msg": f"{{{{ lookup('password', '{name}') }}}}"}}
     play(lab, runner, lab.playbook(steps))
-    assert lab.results()["read"]["msg"] == "old"
-    assert "does not run `passwordstore`" in lab.results()["write"]["msg"]
+    assert [len(lab.results()[name]["msg"]) for name in steps] == [16, 16, 20, 20]
+    assert not (lab.project.folder / "new").exists()
     assert not (lab.project.folder / "bin/pass.changed").exists()
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
+from provision.cluster.inventories.server_logins import LoginReader
 from tests.compat import ansible_venv
 
 PRODUCTION = ("-i", "production")
@@ -160,42 +161,95 @@ def test_a_rehearsal_replaces_the_files_of_earlier_rehearsals(project, rehearsal
         project.up(machines=str(project.folder / "production/hosts.ini"))
 
 
-def test_a_rehearsal_uses_a_stored_password_and_names_one_that_it_generates(
-    project, play, caplog, monkeypatch
-):
-    monkeypatch.setenv("PROVISION_HIDE_SECRETS", "0")
-    task = "{debug: {msg: \"<{{ lookup('password', 'passwords/alpha') }}>\"}}"
-    output = play([task], hosts="alpha")
-    assert f"<{Path('passwords/alpha').read_text().strip()}>" in output
-    assert "has generated the password" in caplog.text
-    caplog.clear()
-    project.write("passwords/alpha", "production\n")
-    assert "<production>" in play([task], hosts="alpha")
-    assert Path("passwords/alpha").read_text() == "production\n"
-    assert not caplog.text
+def writing(*expressions):
+    """Return a task that writes the values of expressions to the file `values`."""
+    content = f"{{{{ [{', '.join(expressions)}] | join(' ') }}}}"
+    return json.dumps({"copy": {"dest": "values", "content": content}})
 
 
-@pytest.mark.parametrize(
-    ("arguments", "selection", "is_refused"),
-    [
-        ("'db', overwrite=true", (), True),
-        ("'db create=true overwrite=Yes'", (), True),
-        ("'db', overwrite=not cluster_is_created | default(false)", (), False),
-        ("'db create=true'", (), False),
-        ("'db', overwrite=true", PRODUCTION, False),
-    ],
-)
-def test_a_rehearsal_does_not_overwrite_in_a_password_store(
-    play, monkeypatch, arguments, selection, is_refused
+def values():
+    return Path("values").read_text().split()
+
+
+@pytest.mark.parametrize("overwrite", ["0", "1"])
+def test_a_rehearsal_neither_reads_nor_writes_the_passwords_of_real_hosts(
+    project, rehearsal, play, monkeypatch, overwrite
 ):
+    monkeypatch.setenv("PROVISION_OVERWRITE", overwrite)
+    project.write("passwords/db", "production\n")
+    before = files_in("passwords")
+    task = writing(
+        "lookup('password', 'passwords/db')",
+        "lookup('file', 'passwords/db')",
+        "lookup('password', playbook_dir ~ '/passwords/admin', length=9)",
+    )
+    play([task], hosts="alpha")
+    first = db, read_back, admin = values()
+    assert read_back == db != "production"
+    assert len(admin) == 9
+    assert files_in("passwords") == before
+    stored = files_in(rehearsal.store.directory / "passwords")
+    assert sorted(text.decode().strip() for text in stored.values()) == sorted([db, admin])
+    assert {file.stat().st_mode & 0o777 for file in stored} == {0o600}
+    play([task], hosts="alpha")
+    assert values() == first
+    play([task], *PRODUCTION, hosts="alpha")
+    assert values()[0] == "production"
+    assert values()[2] != admin
+
+
+def test_run_uses_the_passwords_of_the_rehearsal(project):
+    project.write("db", "production\n")
+    arguments = "dest=values content={{ lookup('password', 'db') }}"
+    assert run(["run", "localhost", "-m", "copy", "-a", arguments, "--cluster", "lab"]) == 0
+    assert values() != ["production"]
+
+
+def test_the_projects_own_machines_use_its_passwords(project, play):
+    project.write("provision.yaml", "name: lab\nmachines: production")
+    project.write("db", "stored\n")
+    play([writing("lookup('password', 'db')")], hosts="alpha")
+    assert values() == ["stored"]
+
+
+def test_another_checkout_on_other_machines_gets_the_same_passwords(
+    project, rehearsal, play, monkeypatch, tmp_path_factory
+):
+    """Otherwise, `rehearse --since` would report each of them as a change."""
+    task = writing("lookup('password', 'db encrypt=md5_crypt')", "lookup('password', 'other')")
+    play([task], hosts="alpha")
+    first = values()
+    shutil.rmtree(rehearsal.store.directory / "passwords")
+    monkeypatch.chdir(tmp_path_factory.mktemp("revision"))
+    play([task], "-i", str(rehearsal.store.inventory), hosts="alpha")
+    assert values() == first
+
+
+def test_the_logins_of_a_rehearsal_get_its_own_passwords(project, rehearsal, play):
+    project.write("sudo", "production\n")
+    lookup = f"lookup('password', '{project.folder}/sudo')"
+    project.write("production/group_vars/all.yml", f'sudo_password: "{{{{ {lookup} }}}}"')
+    play([writing("sudo_password")], hosts="alpha")
+    scope = LoginReader(rehearsal.store, rehearsal.declaration).scope("alpha")
+    assert [scope["sudo_password"]] == values() != ["production"]
+
+
+def test_a_rehearsal_has_its_own_entries_for_passwordstore(play, monkeypatch):
     calls = []
 
     def plugin(*request):
         calls.append(request)
-        return ["secret"]
+        return ["from-production"]
 
     monkeypatch.setattr("provision.templating.plugins.PLUGINS.lookup", lambda name: plugin)
-    lookup = f"lookup('community.general.passwordstore', {arguments})"
-    task = f'{{debug: {{msg: "{{{{ {lookup} }}}}"}}}}'
-    output = play([task], *selection, hosts="alpha", code=2 if is_refused else 0)
-    assert ("PROVISION_OVERWRITE" in output, not calls) == (is_refused, is_refused)
+    terms = ("'db'", "'db overwrite=true'", "'db', subkey='user', length=5", "'db userpass=given'")
+    lookups = [f"lookup('community.general.passwordstore', {term})" for term in terms]
+    replacing = lookups[3].replace("given", "given overwrite=true")
+    play([writing(*lookups, replacing, lookups[0])], hosts="alpha")
+    db, overwritten, user, existing, *replaced = values()
+    assert not calls
+    assert db == overwritten == existing
+    assert (len(db), len(user), replaced) == (16, 5, ["given", "given"])
+    show = json.dumps({"debug": {"msg": f"<{{{{ {lookups[0]} }}}}>"}})
+    assert "<********>" in play([writing(lookups[0]), show], *PRODUCTION, hosts="alpha")
+    assert values() == ["from-production"]
