@@ -163,7 +163,8 @@ def _values(section: Mapping[str, Any]) -> dict[str, Sequence[str]]:
         parser.add_argument(option, dest=option, action="append", default=[])
     parser.add_argument(*_FLAGS, dest="flags", action="count")
     parser.add_argument("-o", "--override-ini", dest="-o", action="append", default=[])
-    values = vars(parser.parse_known_args(_words(section.get("addopts", "")))[0])
+    addopts = _words(section.get("addopts", ""))
+    values = vars(parser.parse_known_args(addopts)[0]) | {"addopts": addopts}
     del values["flags"]
     settings = {**section, **dict(text.split("=", 1) for text in values.pop("-o"))}
     for name in settings.keys() & {*DEFAULTS, *_SWITCHES, "pythonpath", "testpaths"}:

@@ -36,14 +36,17 @@ class ProjectImports:
         self._paths = paths
         self._folders: list[str] = []
         self._earlier_modules = set(sys.modules)
+        self._parser: pytest.Parser | None = None
+        self._pytests_options: set[str] = set()
         self.plugins: set[object] = set()
         self.failed_plugins: dict[str, str] = {}
         self.failed_conftest: Path | None = None
 
     @pytest.hookimpl(wrapper=True, trylast=True)
     def pytest_load_initial_conftests(
-        self, early_config: pytest.Config
+        self, early_config: pytest.Config, parser: pytest.Parser
     ) -> Generator[None, Any, Any]:
+        self._parser, self._pytests_options = parser, set(vars(parser.parse_known_args([])))
         early_config.add_cleanup(self._restore)
         root = self._configuration.root
         for entry in reversed(self._configuration.get("pythonpath")):
@@ -65,6 +68,18 @@ class ProjectImports:
         early_config.pytest_load_initial_conftests(early_config)
         return []
 
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_cmdline_main(self, config: pytest.Config) -> None:
+        """Apply the project's own options in ``addopts``, because they may skip tests."""
+        assert self._parser is not None
+        defaults = vars(self._parser.parse_known_args([]))
+        if own_options := defaults.keys() - self._pytests_options:
+            configured = vars(self._parser.parse_known_args(self._configuration.get("addopts")))
+            for name in own_options:
+                is_given = config.getoption(name, defaults[name]) != defaults[name]
+                if not is_given:
+                    setattr(config.option, name, configured[name])
+
     def _load_plugins(self, manager: pytest.PytestPluginManager) -> None:
         earlier_plugins = manager.get_plugins()
         for name in self._configuration.get("-p"):
@@ -72,7 +87,7 @@ class ProjectImports:
                 continue
             try:
                 manager.import_plugin(name)
-            except Exception as error:  # noqa: BLE001 - the tests may not need the plugin
+            except Exception as error:  # noqa: BLE001 - ProjectTests refuses to run without it
                 self.failed_plugins[name] = str(error.__cause__ or error)
         self.plugins = manager.get_plugins() - earlier_plugins
 

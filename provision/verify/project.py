@@ -26,6 +26,9 @@ from provision.verify.results import SUITE
 
 _PYTEST_PLUGINS = ("main", "mark", "funcmanage")
 """The parts of pytest that select and order tests."""
+_OWN_FOLDER = (
+    "move the tests for nodes into a folder with an empty pytest.ini, and name that folder"
+)
 
 
 class ProjectTests:
@@ -121,9 +124,20 @@ class ProjectTests:
             files = _names(item.path for item in self._left_out_tests)
             self._note(f"{quantity(len(self._left_out_tests), 'test')} in {files}")
         self._with_tests.update(item.path for item in tests)
-        self.refusal = self.refusal or self._refusal_without_tests(session)
+        self.refusal = (
+            self.refusal or self._refusal_of_plugins() or self._refusal_without_tests(session)
+        )
         items[:] = [] if self.refusal else [*builtin, *tests]
         return result
+
+    def _refusal_of_plugins(self) -> UsageError | None:
+        for name, reason in self.imports.failed_plugins.items():
+            return UsageError(
+                f"cannot tell which tests {self._source} leaves out, because -p {name} cannot be "
+                f"loaded: {reason}",
+                hint=_OWN_FOLDER,
+            )
+        return None
 
     def _refusal_without_tests(self, session: pytest.Session) -> UsageError | None:
         if self._with_tests or self._skipped or session.testsfailed:
@@ -132,8 +146,7 @@ class ProjectTests:
         if self.left_out:
             return UsageError(
                 f"no test in {paths} would run, because {self.left_out}",
-                hint="move the tests for nodes into a folder with an empty pytest.ini, and name "
-                "that folder",
+                hint=_OWN_FOLDER,
             )
         patterns = " or ".join(self.configuration.get("python_files"))
         return UsageError(
@@ -169,8 +182,6 @@ class ProjectTests:
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         self._protect_builtin_checks(session)
-        for name, reason in self.imports.failed_plugins.items():
-            self.notices.append(Notice.warning(f"ignoring -p {name} in {self._source}: {reason}"))
         if conftest := self.imports.failed_conftest:
             self.notices.append(
                 Notice.warning(f"ignoring {shown_path(conftest)}: its import fails")

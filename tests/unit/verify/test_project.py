@@ -175,12 +175,25 @@ def test_markers_in_the_environment_leave_out_no_builtin_check(
     assert len(run("qa", areas=("machine",)).results) == count + 1
 
 
-def test_tests_run_with_options_for_plugins_that_are_not_installed(capfd: Capture) -> None:
-    write({"pytest.ini": "[pytest]\naddopts = --cov app -n auto -p absent\nrequired_plugins = a"})
+def test_tests_run_with_options_for_plugins_that_are_not_installed() -> None:
+    write(
+        {"pytest.ini": "[pytest]\naddopts = --cov app -n auto -p no:absent\nrequired_plugins = a"}
+    )
     write({"qa/a/test_same.py": PASSING, "qa/b/test_same.py": ON_NODES})
     verdict = run("qa")
     assert verdict.exit_code == 0 and {result.node for result in verdict.results} == {"", "n-1"}
-    assert "ignoring -p absent" in capfd.readouterr().err
+
+
+def test_an_option_that_the_project_defines_skips_its_tests() -> None:
+    conftest = (
+        "def pytest_addoption(parser): parser.addoption('--keep-data', action='store_true')\n"
+        "def pytest_collection_modifyitems(config, items):\n"
+        "    if config.getoption('--keep-data'): items[-1].add_marker('skip')\n"
+    )
+    write({"conftest.py": conftest, "qa/test_a.py": f"{PASSING}def test_wipe(): pass"})
+    assert outcomes(run("qa")) == ["passed", "passed"]
+    write({"pytest.ini": "[pytest]\naddopts = -ra -vv -n 2 --cov app --tb=short --keep-data"})
+    assert outcomes(run("qa")) == ["passed", "skipped"]
 
 
 @pytest.mark.parametrize(
@@ -189,6 +202,7 @@ def test_tests_run_with_options_for_plugins_that_are_not_installed(capfd: Captur
         ("addopts = -m 'not'", "cannot tell which tests pytest.ini leaves out"),
         ("addopts = -m", "cannot tell which tests .*pytest.ini leaves out"),
         ("broken", "cannot tell which tests .*pytest.ini leaves out"),
+        ("addopts = -p absent", "because -p absent cannot be loaded"),
         ("addopts = -m unit", "no test in qa would run, because pytest.ini leaves out 1 test"),
         ("python_functions = should", "no test in qa would run"),
         ("norecursedirs = a", "no test in qa would run, because pytest.ini leaves out 1 test file"),
