@@ -48,9 +48,6 @@ if [ "$command" != drift ]; then
   export PROVISION_CLUSTER="${PROVISION_CLUSTER:-ci-$job}"
 fi
 
-# The log and the reports of a job have more readers than the vault.
-export PROVISION_HIDE_VAULT_DIFFS="${PROVISION_HIDE_VAULT_DIFFS:-1}"
-
 # Succeed if the job checks the servers of an inventory that -i names, and lacks their cluster.
 checks_only_inventory() {
   [ -z "${PROVISION_ACCESS:-}" ] || return 1

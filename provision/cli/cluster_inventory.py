@@ -13,7 +13,7 @@ import click
 
 from provision.cli.ansible_cfg import ansible_settings
 from provision.cli.context import DEFAULT_CLUSTER, Settings
-from provision.cli.isolation import fetched_files, isolation_of
+from provision.cli.isolation import fetched_files, isolation_of, stands_in_for_hosts
 from provision.cluster.inventories import passwords, vaults
 from provision.errors import DataError, ProvisionError, UsageError
 from provision.terminal import clean
@@ -293,14 +293,8 @@ def rehearsal_logins(
 
 
 def rehearsals_files(options: Settings, inventory: Inventory) -> FetchedFiles | None:
-    """Return the value of ``RunOptions.rehearsal``.
-
-    The machines that provision.yaml declares are the project's hosts, and stand in for no others.
-    """
-    if inventory.confined_to is None:
-        return None
-    is_declared = (options.file.name or DEFAULT_CLUSTER) == options.cluster
-    if is_declared and options.file.machines:
+    """Return the value of ``RunOptions.rehearsal``."""
+    if not stands_in_for_hosts(options, inventory):
         return None
     return fetched_files(inventory, ansible_settings())
 

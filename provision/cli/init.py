@@ -33,7 +33,6 @@ _COMMENTS = {
     "managers": "Swarm managers and Consul servers; use an odd number",
     "cpus": "per node",
     "memory": "per node, in MiB or with a unit, such as 2G",
-    "hide_secrets": "playbooks print no values of vaults and prompts",
 }
 
 _EXAMPLES = {
@@ -127,7 +126,7 @@ def command(
         declared = (
             _settings_of(cluster) if cluster else {"name": names[0], **_nodes(kinds, rehearsal)}
         )
-        write(FILE, _declaration({**declared, "hide_secrets": True}))
+        write(FILE, _declaration(declared))
         click.echo(f"editors can use its JSON Schema, {SCHEMA}")
     write_files(kinds, rehearsal, is_new=is_new)
     if rehearsal:

@@ -163,8 +163,7 @@ def _job(template: str, rehearsal: Rehearsable) -> str:
 def _jenkinsfile(template: str, rehearsal: Rehearsable | None) -> str:
     """Return a project's copy. Existing jobs may run the shipped file, so that has no settings."""
     if rehearsal is None:
-        setting = "  environment {\n    PROVISION_HIDE_SECRETS = '1'\n  }"
-        return _JENKINS_SETTING.sub(lambda match: setting, template)
+        return template
 
     def quoted(path: Path) -> str:
         return "'{}'".format(re.sub(r"(['\\])", r"\\\1", str(path)))

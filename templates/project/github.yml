@@ -1,8 +1,6 @@
 # Tests site.yml on a new cluster. Replace `example` with the organization that has your copy of
 # provision, and tag that copy with the version below.
 on: push
-env:
-  PROVISION_HIDE_SECRETS: "1"
 jobs:
   cluster:
     runs-on: ubuntu-latest

@@ -7,5 +7,4 @@ include:
 variables:
   PROVISION_REPOSITORY: https://gitlab-ci-token:${CI_JOB_TOKEN}@gitlab.example.com/example/provision.git
   PROVISION_VERSION: v0.8.0
-  PROVISION_HIDE_SECRETS: "1"
   PROVISION_PLAY: site.yml

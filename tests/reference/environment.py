@@ -35,16 +35,13 @@ SECTIONS = {
         "[node images and boxes](drivers.md#ubuntu).",
         "PROVISION_CLOUD_IMAGES": "Mirror of Debian's cloud images, for [VMs](../machines.md).",
         "PROVISION_UBUNTU_CLOUD_IMAGES": "Mirror of Ubuntu's cloud images.",
-        "PROVISION_HIDE_VAULT_DIFFS": "`1` makes `provision play` hide each diff that contains a "
-        "value from a vault. [CI jobs](../ci.md#vaults) set it.",
-        "PROVISION_HIDE_SECRETS": "`1` [hides the values of vaults and prompts]"
-        "(runner.md#values-of-vaults-and-prompts) in the output of playbooks, and `0` shows them "
-        "without a warning.",
+        "PROVISION_HIDE_SECRETS": "`0` shows the [values of vaults and prompts]"
+        "(runner.md#values-of-vaults-and-prompts), and the diffs of the tasks that use them.",
         "PROVISION_SUBSTITUTES": "File with a rehearsal's "
         "[substitutes for the vault](../ci.md#substitutes-for-the-vault), or `off` to use the "
         "vault. The default is `vault-substitutes.yml`.",
         "PROVISION_OVERWRITE": "`1` lets a [rehearsal](inventories.md#data-of-real-hosts) replace "
-        "fetched files and the passwords of `passwordstore`.",
+        "fetched files.",
         "PROVISION_OFFLINE_PROGRAMS": "Programs that a rehearsal may start on this machine with a "
         "server's name or address, because they do not connect. Separate them with commas.",
         "PROVISION_AS_ANSIBLE": "`1` runs `provision play` "

@@ -68,20 +68,6 @@ def test_examples_pin_this_version() -> None:
         assert set(pins) == {f"v{__version__}"}, file
 
 
-@pytest.mark.parametrize("command", ["test", "drift"])
-def test_a_job_hides_diffs_with_values_from_a_vault(tmp_path: Path, command: str) -> None:
-    (tmp_path / "provision").write_text('#!/bin/sh\necho "hides: $PROVISION_HIDE_VAULT_DIFFS"\n')
-    (tmp_path / "provision").chmod(0o755)
-    process = subprocess.run(
-        [ROOT / "ci" / "provision.sh", command, "site.yml"],
-        cwd=tmp_path,
-        env={"PATH": f"{tmp_path}:/usr/bin:/bin"},
-        capture_output=True,
-        text=True,
-    )
-    assert process.stdout == "hides: 1\n", process.stderr
-
-
 @pytest.mark.parametrize(
     ("variables", "command"),
     [

@@ -24,6 +24,7 @@ from provision.cluster.inventories import unchanged
 from provision.cluster.rehearsal import controller
 from provision.errors import UsageError
 from provision.inventory import Inventory
+from provision.machines import rehearsal_passwords
 
 _PROGRAMS = ("ssh", "scp", "sftp")
 
@@ -72,7 +73,10 @@ def playing(common: Settings, arguments: Sequence[str]) -> Iterator[Call]:
         inventory.load_adjacent(Path(cluster.declaration.playbook_folder))
     fetched = rehearsals_files(common, inventory)
     settings = in_ansible.Settings(
-        os.devnull, sorted(inventory.left_out), str(fetched.folder) if fetched else ""
+        os.devnull,
+        sorted(inventory.left_out),
+        str(fetched.folder) if fetched else "",
+        rehearsal_passwords.store_in(cluster.store.directory),
     )
     with controller.table_of(cluster, inventory.rehearsal) as table:
         scratch, wrappers = Path(table.settings.scratch), Path(table.settings.folder, ONLY_MACHINES)

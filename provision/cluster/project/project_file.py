@@ -44,7 +44,6 @@ class ProjectFile:
         machines: the absolute path of an inventory whose nodes become machines, or "".
         real_servers: the servers that the cluster of a test must not reach; None for no guard.
         has_servers_of_machines: whether the file as it is written has that one under ``servers``.
-        hides_secrets: whether playbooks hide the values of vaults and prompts, if it says so.
     """
 
     name: str | None = None
@@ -59,7 +58,6 @@ class ProjectFile:
     machines: str = ""
     has_servers_of_machines: bool = False
     real_servers: tuple[Server, ...] | None = None
-    hides_secrets: bool | None = None
 
     @property
     def sources(self) -> tuple[str, ...]:
@@ -154,7 +152,6 @@ def read_project_file(folder: Path) -> ProjectFile:
         exists=True,
         warnings=tuple(warnings),
         machines=machines and str((folder / machines).absolute()),
-        hides_secrets=values.get("hide_secrets"),
     )
 
 
