@@ -76,7 +76,8 @@ class ProjectTests:
 
     def _protect_builtin_checks(self, session: pytest.Session) -> None:
         """Keep the project's plugins and conftest.py files from skipping a built-in check."""
-        for hook in session.config.hook.pytest_runtest_setup.get_hookimpls():
+        hooks: Sequence[Any] = session.config.hook.pytest_runtest_setup.get_hookimpls()
+        for hook in hooks:
             is_conftest = hook.plugin_name.endswith("conftest.py")
             is_of_project = is_conftest or hook.plugin in self.imports.plugins
             if is_of_project and not (hook.wrapper or hook.hookwrapper):
