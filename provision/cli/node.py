@@ -94,7 +94,8 @@ def drain(
     The node gets no new tasks until `provision node activate`. This setting is part of the
     cluster's configuration: `bootstrap` and `verify` respect it.
 
-    A service whose data has its home on the node waits for it, unless you add --move-data.
+    A single replica with data on the node waits for it, unless you add --move-data. If one of
+    several replicas would start elsewhere without its data, this command needs --delete-volumes.
     """
     from provision.cluster.commands.node import set_availability
     from provision.data.commands import evacuation

@@ -15,8 +15,8 @@ from provision.cluster.credentials import consul_tls
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.machine_steps import Start
+from provision.cluster.nodes.observe import observe_stop
 from provision.cluster.nodes.planning import plan_stop
-from provision.cluster.nodes.snapshot import NodesSnapshot
 from provision.cluster.placement import pins, rejoin
 from provision.cluster.steps import late_lock, ownership
 from provision.cluster.steps.consent import Consent
@@ -67,7 +67,8 @@ def stop(
     """Shut down all machines of a cluster, and return the names of those that were not stopped.
 
     Parameters:
-        consent: is asked if Docker would delete anonymous volumes that have files.
+        consent: is asked if Docker would delete anonymous volumes that have files, or if no manager
+            can keep services with their data.
 
     Raises:
         UsageError: the cluster has existing servers, is locked or has a new home, or data would be
@@ -84,7 +85,8 @@ def stop(
         ]
         if not names:
             return []
-        snapshot = NodesSnapshot(execution.cluster.declaration, execution.survey_with(names))
+        survey = execution.survey_with(names)
+        snapshot = observe_stop(execution.cluster, execution.sessions, survey, names)
         *pinning, stop = plan_stop(snapshot, names)
         return [*pinning, Phase("Machines", [stop], f"{len(names)} stopped")]
 

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from dataclasses import replace
 from functools import partial
 
 from provision.access.agent_nodes import PasswordRefused
+from provision.access.homes import find_copies
 from provision.access.swarm import answering_manager, member, members
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.snapshot import ClusterState, NodesSnapshot
 from provision.cluster.steps.operation import Operation
+from provision.cluster.survey.effects import data_of_tasks
 from provision.cluster.survey.look import look, look_at_machines, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import departure as swarm_departure
@@ -46,6 +49,20 @@ def observe_member(operation: Operation, name: str) -> NodesSnapshot:
     return NodesSnapshot(
         operation.cluster.declaration, look_at(operation, [name, manager.name]), state
     )
+
+
+def observe_stop(
+    cluster: Cluster, sessions: Sessions, survey: Survey, names: Collection[str]
+) -> NodesSnapshot:
+    """Return some machines before they are switched off. This needs no manager."""
+    data = [] if survey.manager else data_of_tasks(survey, names)
+    if not data:
+        return NodesSnapshot(cluster.declaration, survey)
+    view, holders = cluster.view(sessions), {volume.node for volume in data}
+    view = replace(view, nodes=[node for node in view.nodes if node.name in holders])
+    copies = find_copies(view, {volume.name for volume in data}, partly=True)
+    marked = [(node, name) for node in copies for name, copy in copies[node].items() if copy.tokens]
+    return NodesSnapshot(cluster.declaration, survey, home_data=marked)
 
 
 def contents(

@@ -19,10 +19,10 @@ from provision.cluster.steps.common import AwaitHealthy, RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.survey import effects
-from provision.cluster.survey.effects import Disposal, of_ended_tasks, of_power_off
+from provision.cluster.survey.effects import Disposal, data_of_tasks, of_ended_tasks, of_power_off
 from provision.cluster.survey.interruption import of_tasks
 from provision.cluster.survey.model import Survey
-from provision.cluster.survey.restart import departures, services_with_data
+from provision.cluster.survey.restart import departures
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.cluster.swarm.restart_steps import FinishRestarts
 from provision.errors import MachineError, UsageError
@@ -34,6 +34,8 @@ CANCEL_HINT = (
     "the node still has its data, but may be drained; run the same command again, or `provision "
     "bootstrap` to cancel the replacement"
 )
+
+_DOWN_UNTIL_JOINED = "it is down until the new machine has joined"
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,14 +61,25 @@ class MembershipRequest:
 def plan_availability(
     snapshot: NodesSnapshot, name: str, value: str, wait: float | None, moves: Sequence[Effect] = ()
 ) -> NodesPlan:
-    """Drain, pause or activate a node."""
+    """Drain, pause or activate a node. A drain gives single replicas with data their home first."""
     identity = snapshot.entries(name)[0].id
     declaration = snapshot.declaration.with_availability(name, value)
     declare = steps.Declare(f"the availability of {name}", declaration)
     if value != "drain":
         return [declare, (steps.Pause if value == "pause" else steps.Activate)(name, identity)]
-    expected = _evictions(snapshot, name, [name], moves) + of_ended_tasks(snapshot.survey, name)
-    return [declare, steps.Drain(name, identity, wait, expected=expected)]
+    survey, evictions = snapshot.survey, _evictions(snapshot, name, [name], moves)
+    losing = {effect.name for effect in evictions if effect.loses_data}
+    staying = {s.name: s for s in survey.services if s.name in losing and s.replicas == 1}
+    expected = [effect for effect in evictions if effect.name not in staying]
+    for service in staying.values():
+        data = effects.data_left_behind(survey, service, name)
+        expected.append(effects.of_waiting(service.name, name, data))
+    expected += of_ended_tasks(survey, name)
+    drain = steps.Drain(name, identity, wait, list(staying), expected=expected)
+    if not staying:
+        return [declare, drain]
+    # An interrupted move has to end before a home is recorded.
+    return [steps.RecordHomes(name, list(staying)), declare, replace(drain, as_repair=False)]
 
 
 def plan_labels(
@@ -179,7 +192,7 @@ def plan_replacement(
         for e in disposal.effects(survey)
     ]
     evictions = [
-        replace(effect, verb=Verb.RESTART, details="it is down until the new machine has joined")
+        Effect(Verb.RESTART, effect.kind, effect.name, name, _DOWN_UNTIL_JOINED)
         if effect.name in users or effect.verb == Verb.STOP
         else effect
         for effect in _evictions(snapshot, name, [name])
@@ -188,7 +201,7 @@ def plan_replacement(
     starting = {fate.task.service for fate in departures(survey, name) if not fate.task.is_running}
     drains, leave = _departure(snapshot, name, disposal, evictions, wait)
     return [
-        *_pins(survey, users & waiting if drains else ()),
+        *plan_pins(survey, users & waiting if drains else ()),
         *(replace(step, staying=waiting | starting, hint=CANCEL_HINT) for step in drains),
         saving,
         replace(leave, notes=costs),
@@ -259,19 +272,28 @@ def plan_stop(snapshot: NodesSnapshot, names: Sequence[str], *, kill: bool = Fal
         )
         for service in sorted(finishing)
     ]
-    if not survey.manager and (at_risk := {s for node in nodes for s in services_with_data(node)}):
-        notes.append(
-            Notice.warning(
-                "no manager answers, so these services may start on other nodes than their "
-                f"data: {', '.join(sorted(at_risk))}"
-            )
-        )
     expected += [
         *of_power_off(survey, names),
         *(Effect(Verb.STOP, Kind.MACHINE, name) for name in names),
     ]
-    stop = Stop(names, [node.name for node in nodes], kill, expected=expected, notes=notes)
-    return [*_pins(survey, movable), stop]
+    managers = [survey.manager] if survey.manager else []  # It knows whose data is disposable.
+    stop = Stop(
+        names, {node.name for node in (*nodes, *managers)}, kill, expected=expected, notes=notes
+    )
+    if at_risk := ", ".join(_unprotected(snapshot, names)):
+        risk = f"these services may start on other nodes without their data: {at_risk}"
+        note = f"no manager answers, so {risk}; to prevent that, start the managers first"
+        stop = replace(stop, notes=[*notes, note], question="Stop anyway?")
+    return [*plan_pins(survey, movable), stop]
+
+
+def _unprotected(snapshot: NodesSnapshot, names: Collection[str]) -> list[str]:
+    """Return the services that have data on some nodes, but neither a home nor a manager."""
+    if snapshot.survey.manager or len(snapshot.declaration.nodes) == 1:
+        return []
+    data = data_of_tasks(snapshot.survey, names)
+    homeless = [v for v in data if (v.node, v.name) not in snapshot.home_data]
+    return sorted({service for volume in homeless for service in volume.services})
 
 
 def _new_role(snapshot: NodesSnapshot, name: str, declaration: Declaration) -> NodesPlan:
@@ -326,7 +348,7 @@ def _evictions(
     def explained(effect: Effect) -> Effect:
         is_explained_stop = effect.verb == Verb.STOP and bool(effect.details)
         if effect.name in stuck and not is_explained_stop:
-            return replace(effect, verb=Verb.STOP, details=stuck[effect.name])
+            return replace(effect, verb=Verb.STOP, details=stuck[effect.name], loses_data=False)
         if effect.verb == Verb.MOVE and not effect.details:
             return replace(effect, details=outages.get(effect.name, ""))
         return effect
@@ -342,7 +364,7 @@ def _violations(snapshot: NodesSnapshot, name: str, **spec: object) -> list[Effe
     return evictions + of_ended_tasks(snapshot.survey, name, services)
 
 
-def _pins(survey: Survey, names: Collection[str]) -> NodesPlan:
+def plan_pins(survey: Survey, names: Collection[str]) -> NodesPlan:
     """Pin those of some services that Swarm could start on another node than their present ones."""
     if survey.manager is None:
         return []

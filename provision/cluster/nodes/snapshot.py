@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from provision.access.swarm import Member
@@ -51,6 +51,8 @@ class NodesSnapshot:
         unreachable: those of these nodes that do not answer, each with the reason.
         powered: the states of the machines that exist and are not stopped.
         saved: the deletion of the volumes that interrupted replacements of these nodes have saved.
+        home_data: the nodes and names of volumes and folders that are marked as the data of a home.
+            They are read only if no manager can tell which services have a home.
     """
 
     declaration: Declaration
@@ -59,6 +61,7 @@ class NodesSnapshot:
     unreachable: Mapping[str, str] = field(default_factory=dict)
     powered: Mapping[str, str] = field(default_factory=dict)
     saved: Sequence[Effect] = ()
+    home_data: Collection[tuple[str, str]] = ()
 
     def identity(self, name: str) -> str:
         """Return the ID that a node has in its swarm by its own account, or ""."""

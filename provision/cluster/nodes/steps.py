@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
+from provision.access.homes import Homes, data_of
 from provision.access.swarm import answering_manager
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.credentials import consul_tls
@@ -13,7 +14,7 @@ from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import require_without
 from provision.cluster.nodes import port_restriction
 from provision.cluster.nodes.observe import cluster_state, contents
-from provision.cluster.placement import hold, pins, rejoin
+from provision.cluster.placement import hold, homes, pins, rejoin
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey.effects import Disposal, of_ended_tasks
@@ -105,7 +106,8 @@ class Drain(_SetAvailability):
     def look_again(self, operation: Operation, /) -> Sequence[Effect]:
         if self.disposal:
             return super().look_again(operation)
-        return of_ended_tasks(look_at(operation, [self.node]), self.node)
+        manager = answering_manager(operation.view)  # It knows whose data is disposable.
+        return of_ended_tasks(look_at(operation, [self.node, manager.name]), self.node)
 
     def run(self, operation: Operation, /) -> None:
         manager, node = answering_manager(operation.view), operation.cluster.node(self.node)
@@ -162,6 +164,28 @@ class Pin(NodeStep):
                     )
                 )
             )
+
+
+@dataclass(frozen=True)
+class RecordHomes(NodeStep):
+    """Make a node the home of single replicas that run there. This restarts no task.
+
+    A drain can last for good, and `status`, `start` and moves know why a service with a home waits.
+    """
+
+    node: str
+    services: Sequence[str]
+
+    def describe(self) -> str:
+        return f"record {self.node} as the home of {', '.join(self.services)}"
+
+    def run(self, operation: Operation, /) -> None:
+        view = operation.view
+        for service in self.services:
+            swarm = Homes.read(view)
+            data = data_of(swarm.specs[service])
+            homes.record(swarm, homes.marked(view, service, self.node, data))
+            operation.progress(clean(f"{self.node}: now the home of service {service}"))
 
 
 class Unpin(NodeStep):

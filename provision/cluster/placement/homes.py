@@ -7,7 +7,7 @@ import hashlib
 import json
 import secrets
 from collections.abc import Mapping
-from dataclasses import asdict
+from dataclasses import asdict, replace
 
 from provision.access.homes import RECORD, Home, Homes, label
 from provision.access.swarm_reader import SwarmNode
@@ -43,6 +43,12 @@ def record(homes: Homes, home: Home) -> None:
     _write_config(homes.engine, home)
     if home_id:
         set_labels(homes.engine, home_id, {home_label: "true"})
+    tie(homes, home.service)
+
+
+def record_absent(homes: Homes, home: Home) -> None:
+    """Record a home with a token that no node has, so that its service waits for a decision."""
+    _write_config(homes.engine, replace(home, token=secrets.token_hex(8)))
     tie(homes, home.service)
 
 

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from datetime import datetime
 
+from provision.access.homes import Home, Homes, data_of, find_copies, setting
 from provision.access.swarm import members, tasks
-from provision.access.view import Node
+from provision.access.view import ClusterView, Node
 from provision.cluster.placement import pins
-from provision.cluster.placement.rules import choose_homes, last_places
+from provision.cluster.placement.homes import record, record_absent
+from provision.cluster.placement.rules import PIN, choose_homes, last_places
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Service, Survey
@@ -20,7 +23,7 @@ from provision.waiting import attempts
 
 
 def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: datetime) -> None:
-    """Pin services to the nodes with their data, and warn of those whose data is not found.
+    """Pin services to the nodes with their data. A single replica without its data has to wait.
 
     Call this as soon as the manager leads, and before members are removed.
 
@@ -40,18 +43,79 @@ def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: dat
         has_replicas = service.mode == "Replicated" and bool(service.replicas)
         if not has_replicas or service.has_home:  # A home needs no pin.
             continue
-        data = _data_of(service, survey)
-        if not data:
+        if not (service.volumes or service.binds):
             continue
+        data = _data_of(service, survey)
         places = last_places(tasks(view, manager, service=service.name), names_by_id, moment)
         holders = [name for name in survey.nodes if _had_data(before, survey, name, service, data)]
         homes = choose_homes(places, holders)
+        may_start_empty = service.replicas == 1 and not homes
+        if may_start_empty and _hold(operation, before, service.name, places, holders):
+            continue
+        if not data:
+            continue
+        if service.replicas > 1 and not service.is_disposable:  # A silent node may have data.
+            homes += Counter({name: places[name] for name in survey.silent})
         for line in warnings(service.name, data, places, homes, holders):
             operation.progress(clean(Notice.warning(line)))
         if homes:
             tasks_per_host = {host_names[name]: count for name, count in homes.items()}
             homes_by_service[service.name] = tasks_per_host
     pins.pin(operation, manager, homes_by_service)
+
+
+def _hold(
+    operation: Operation, before: Survey, service: str, places: Counter[str], holders: Sequence[str]
+) -> bool:
+    """Make a single replica wait for its data like one with a home, and return whether it does.
+
+    A pin would not do, because it would accept an empty machine with the old host name.
+
+    Parameters:
+        places: the node that ran its task, if that is known.
+        holders: the nodes that have files in its volumes, none of which is the obvious one.
+    """
+    view, node = operation.view, next(iter(places), "")
+    swarm = Homes.read(view)
+    spec = swarm.specs[service]
+    data = list(data_of(spec))
+    was_placed_earlier = bool(setting(spec, PIN))  # by an interrupted run
+    if was_placed_earlier or not data or not (node or holders):
+        return False
+    complete = _nodes_with(view, before, data)
+    is_declared = any(candidate.name == node for candidate in view.nodes)
+    # Volumes that exist and are empty have lost nothing, even if their machine has a new name.
+    is_present = node in complete if is_declared else bool(complete)
+    if is_present and not holders:
+        return False
+    home = Home(service, node, "", data)
+    if node in before.silent:  # Its task may still run there, and needs the node's label for that.
+        record(swarm, home)
+    else:
+        record_absent(swarm, home)
+    reason = f"{node or 'its node'} does not answer or lacks it"
+    operation.progress(
+        clean(
+            Notice.warning(
+                f"service {service} waits for its data in {', '.join(data)}, because {reason}; "
+                "run `provision status` to see the ways out"
+            )
+        )
+    )
+    return True
+
+
+def _nodes_with(view: ClusterView, before: Survey, data: Sequence[str]) -> list[str]:
+    """Return the nodes that have all these folders, and had these volumes before the swarm ran."""
+    folders = {source for source in data if source.startswith("/")}
+    answering = [node for node in view.nodes if node.name in before.nodes]
+    copies = find_copies(replace(view, nodes=answering), folders)
+    names = []
+    for name, node in before.nodes.items():
+        present = {volume.name for volume in node.volumes} | copies.get(name, {}).keys()
+        if present.issuperset(data):
+            names.append(name)
+    return names
 
 
 def _survey_with_services(

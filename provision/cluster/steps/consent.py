@@ -49,19 +49,38 @@ class Consent:
         if self.yes and not losses:
             return
         if self.prompt is not None and not self.yes:
-            names = "; ".join(effect.subject for effect in losses)
-            self.prompt(f"This deletes data for good: {names}. {question}" if losses else question)
+            self.prompt(_with_losses(question, losses))
         elif losses:
-            raise UsageError(
-                "nothing was changed, because this would delete data that is or may be in use:"
-                + "".join(f"\n  {effect.subject}" for effect in losses),
-                hint="copy the data to another place first, as `provision node drain --move-data "
-                "NODE` does for services; once you no longer need it, add "
-                + ("--delete-volumes" if self.yes else "--yes --delete-volumes"),
-            )
+            options = "--delete-volumes" if self.yes else f"{self.option} --delete-volumes"
+            raise _refusal(losses, options)
         else:
             raise UsageError(
                 "nothing was changed, because this command needs confirmation and standard input "
                 "is not a terminal",
                 hint=f"use {self.option} to confirm it",
             )
+
+
+def _with_losses(question: str, losses: Sequence[Effect]) -> str:
+    deleted = "; ".join(effect.subject for effect in losses if effect.destroys)
+    if deleted:
+        return f"This deletes data for good: {deleted}. {question}"
+    moved = "; ".join(effect.subject for effect in losses)
+    return f"This separates tasks from their data: {moved}. {question}" if moved else question
+
+
+def _refusal(losses: Sequence[Effect], options: str) -> UsageError:
+    """Return the error for deleted data, or else for services that would move away from theirs."""
+    if deletions := [effect for effect in losses if effect.destroys]:
+        return UsageError(
+            "nothing was changed, because this would delete data that is or may be in use:"
+            + "".join(f"\n  {effect.subject}" for effect in deletions),
+            hint="copy the data to another place first, as `provision node drain --move-data NODE` "
+            f"does for named volumes and folders; once you no longer need it, add {options}",
+        )
+    return UsageError(
+        "nothing was changed, because tasks would start on other nodes without their data:"
+        + "".join(f"\n  {effect.subject}" for effect in losses),
+        hint="move a single replica first with `provision cluster home SERVICE --move`; or add "
+        f"{options} to let the tasks start empty, while their files stay on the old node",
+    )

@@ -97,8 +97,14 @@ def _services_for(survey: Survey, node: NodeSurvey) -> list[Service]:
 
 
 def _volume(node: str, row: Mapping[str, Any]) -> Volume:
-    is_empty = bool(row.get("empty"))
-    return Volume(str(row["name"]), node, str(row["driver"]), bool(row["local"]), is_empty=is_empty)
+    return Volume(
+        name=str(row["name"]),
+        node=node,
+        driver=str(row["driver"]),
+        is_local=bool(row["local"]),
+        is_empty=bool(row.get("empty")),
+        is_portable=bool(row.get("portable")),
+    )
 
 
 def _container(node: str, row: Mapping[str, Any]) -> Container:
@@ -126,6 +132,8 @@ def _service(row: Mapping[str, Any], nodes: Sequence[Mapping[str, Any]]) -> Serv
         replicas=int(row["replicas"]),
         constraints=constraints,
         has_home=any(map(homes.is_constraint, row["constraints"])),
+        is_disposable=bool(row.get("disposable")),
+        expendable=tuple(map(str, row.get("expendable", ()))),
         volumes=tuple(map(str, row["volumes"])),
         binds=tuple(map(str, row["binds"])),
         running_on=frozenset(name for name, state in tasks if state not in ENDED_STATES),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from posixpath import normpath
 
@@ -81,17 +81,50 @@ def of_ended_tasks(
     survey: Survey, name: str, services: Collection[str] | None = None
 ) -> list[Effect]:
     """Return the anonymous volumes with files that are lost with a node's tasks, or with some."""
+    disposable = {service.name for service in survey.services if service.is_disposable}
     mounted = {
         volume
         for task in running_on(survey, name)
-        if task.service and (services is None or task.service in services)
+        if task.service and task.service not in disposable
+        if services is None or task.service in services
         for volume in task.volumes
     }
     return [
         volume_effect(Verb.DELETE, volume, "the next task gets a new one")
         for volume in volumes_on(survey, name)
-        if volume.name in mounted and is_anonymous(volume) and not volume.is_empty
+        if volume.name in mounted and is_anonymous(volume)
+        if not (volume.is_empty or volume.is_portable)
     ]
+
+
+def data_left_behind(survey: Survey, service: Service, name: str) -> list[str]:
+    """Return the volumes and folders with files on a node that a task would miss on another one.
+
+    Anonymous volumes are left out, because they end with their task wherever the next one starts.
+    """
+    node = survey.nodes.get(name)
+    if node is None or service.is_disposable:
+        return []
+    return [
+        volume.name
+        for volume in filter(_ties_to_node, node.volumes)
+        if service.name in volume.services and volume.name not in service.expendable
+    ]
+
+
+def data_of_tasks(survey: Survey, names: Collection[str]) -> list[Volume]:
+    """Like ``data_left_behind``, for all running tasks of some nodes. This needs no manager."""
+    data = []
+    for name in survey.nodes.keys() & set(names):
+        tasks = [container for container in running_on(survey, name) if container.service]
+        mounted = {source for task in tasks for source in (*task.volumes, *task.binds)}
+        data += [v for v in survey.nodes[name].volumes if v.name in mounted and _ties_to_node(v)]
+    return data
+
+
+def _ties_to_node(volume: Volume) -> bool:
+    has_lasting_files = not (volume.is_empty or is_anonymous(volume))
+    return volume.is_local and has_lasting_files and not volume.is_portable
 
 
 def of_power_off(survey: Survey, names: Collection[str]) -> Iterator[Effect]:
@@ -187,13 +220,19 @@ def refuse_stranded(survey: Survey, nodes: Collection[str]) -> None:
 def _departure(survey: Survey, service: Service, name: str, leaving: Collection[str]) -> Effect:
     data = [volume.name for volume in volumes_on(survey, name) if service.name in volume.services]
     if service.has_home:
-        place = f" in {', '.join(data)}" if data else ""
-        details = f"it waits for its data{place}; `provision node drain --move-data` moves both"
-        return Effect(Verb.STOP, Kind.SERVICE, service.name, name, details)
+        return of_waiting(service.name, name, data)
     if not _can_move(survey, service, leaving):
         return Effect(Verb.STOP, Kind.SERVICE, service.name, name)
     details = f"without the data in {', '.join(data)}" if data else ""
-    return Effect(Verb.MOVE, Kind.SERVICE, service.name, name, details)
+    loses_data = bool(data_left_behind(survey, service, name))
+    return Effect(Verb.MOVE, Kind.SERVICE, service.name, name, details, loses_data)
+
+
+def of_waiting(service: str, node: str, data: Sequence[str]) -> Effect:
+    """Return the effect on a service whose home takes no tasks any more."""
+    place = f" in {', '.join(data)}" if data else ""
+    details = f"it waits for its data{place}; `provision node drain --move-data` moves both"
+    return Effect(Verb.STOP, Kind.SERVICE, service, node, details)
 
 
 def _can_move(survey: Survey, service: Service, leaving: Collection[str]) -> bool:

@@ -44,6 +44,7 @@ class Volume:
         is_empty: whether it is known to have no files.
         services: the services that declare it, whether or not they run on this node now.
         containers: the plain containers that mount it, whether or not they run.
+        is_portable: whether its label ``provision.data`` lets its users run on any node.
     """
 
     name: str
@@ -53,6 +54,7 @@ class Volume:
     services: tuple[str, ...] = ()
     containers: tuple[str, ...] = ()
     is_empty: bool = False
+    is_portable: bool = False
 
     @property
     def is_used(self) -> bool:
@@ -71,6 +73,8 @@ class Service:
         ran_on: the nodes of all tasks that the swarm remembers.
         allowed_on: the nodes that meet its placement constraints, whatever their availability.
         has_home: whether it waits for its data. The other fields leave that constraint out.
+        is_disposable: whether its label ``provision.data`` gives up all its data.
+        expendable: the volumes and paths that it only reads, or whose mounts have such a label.
     """
 
     name: str
@@ -83,6 +87,8 @@ class Service:
     ran_on: frozenset[str] = frozenset()
     allowed_on: frozenset[str] = frozenset()
     has_home: bool = False
+    is_disposable: bool = False
+    expendable: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

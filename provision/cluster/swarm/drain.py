@@ -86,7 +86,7 @@ def drain(
     wait: float | None = DRAIN_TIMEOUT,
     staying: Collection[str] = (),
 ) -> None:
-    """Drain a node, name the tasks that leave data behind, and wait until tasks run elsewhere.
+    """Drain a node, and wait until its tasks run elsewhere.
 
     Parameters:
         manager: the manager that gets the request.
@@ -100,10 +100,6 @@ def drain(
     """
     survey = look_at(operation, [node.name, manager.name])
     plan = [f for f in departures(survey, node.name, identity) if f.task.service not in staying]
-    for fate in plan:
-        if fate.data and not (fate.task.is_global or fate.task.has_home):
-            line = f"{Slot.of(fate.task)} leaves its data behind: {', '.join(fate.data)}"
-            operation.progress(Notice.warning(f"{node.name}: {clean(line)}"))
     first = [fate.task for fate in plan if fate.goes_first]
     if first and wait is not None:
         _send_ahead(operation, survey, node, manager, first, wait)

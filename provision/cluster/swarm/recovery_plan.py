@@ -124,7 +124,7 @@ def losses(
         yield f"discarded: {state(copy)}; the node leaves the swarm and joins again"
     yield from (f"discarded: {name} ({reason})" for name, reason in lost.items())
     yield f"the swarm's containers on {kept.node.name} restart"
-    yield "tasks with local data wait for their nodes, unless these are lost"
+    yield "tasks with local data wait for their nodes"
     yield f"lost: an unknown number of changes that had not reached {kept.node.name}"
     if lost:
         yield (
@@ -246,5 +246,5 @@ def restore_summary(about: About, manager: Membership, survey: Survey) -> list[s
         f"{name}: {', '.join(volume.name for volume in node.volumes)}"
         for name, node in survey.nodes.items()
         if node.volumes
-    ] or ["none on these nodes, so services start with empty ones, or wait if they have a home"]
+    ] or ["none on these nodes, so single replicas wait for their data"]
     return [*lines, *(f"volumes      {line}" for line in volumes)]

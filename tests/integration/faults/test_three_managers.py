@@ -28,7 +28,7 @@ def test_start_brings_back_a_cluster_that_was_off_for_years(cluster, autolock, t
     aging.age_swarm(cluster, [1, 2, 3])
     if autolock == "off":
         aging.age_files(cluster, "consul", [1, 2, 3], -20)
-    cluster("stop")
+    cluster("stop --yes")
     metadata = tmp_path / "server_metadata.json"  # for server_rejoin_age_max, since Consul 1.15
     metadata.write_text('{"last_seen_unix": 1}')
     metadata.chmod(0o666)

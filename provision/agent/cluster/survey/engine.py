@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from typing import Any, Dict, Iterable, List, Mapping, Tuple
+from typing import Any, Dict, Iterable, List, Mapping, Optional, Tuple
 
 from provision.agent.cluster import sources
 from provision.agent.cluster.survey import stored
@@ -14,6 +14,8 @@ from provision.agent.task import ModuleFailed
 
 TIMEOUT = 25
 """Seconds to wait for an answer. A manager without a quorum needs 20 s, even for ``/info``."""
+
+_SETTING = "provision.data"
 
 
 def read() -> Tuple[Dict[str, Any], Dict[str, Any]]:
@@ -79,7 +81,13 @@ def _volume(row: Mapping[str, Any]) -> Dict[str, Any]:
     # While no container runs, the mount point shows no files of a device or of a bound folder.
     folder = sources.bound_folder(driver, options) or row.get("Mountpoint", "")
     is_empty = is_local and kind == sources.DISK and not stored.Disk().names(folder)
-    return {"name": row["Name"], "driver": driver, "local": is_local, "empty": is_empty}
+    answer = {"name": row["Name"], "driver": driver, "local": is_local, "empty": is_empty}
+    return {**answer, "portable": _is_portable(row.get("Labels"))}
+
+
+def _is_portable(labels: Optional[Mapping[str, str]]) -> bool:
+    """Return whether a volume's labels say that its users can run on any node."""
+    return (labels or {}).get(_SETTING) in ("disposable", "shared")
 
 
 def _may_be_on_node(mount: Mapping[str, Any]) -> bool:
@@ -103,9 +111,11 @@ def _swarm(engine: Engine) -> Dict[str, Any]:
 def _service(row: Mapping[str, Any], tasks: List[Dict[str, Any]]) -> Dict[str, Any]:
     spec = row["Spec"]
     template = spec.get("TaskTemplate") or {}
-    mounts = [
-        m for m in (template.get("ContainerSpec") or {}).get("Mounts") or () if m.get("Source")
-    ]
+    container = template.get("ContainerSpec") or {}
+    mounts = [m for m in container.get("Mounts") or () if m.get("Source")]
+    labels = {**(container.get("Labels") or {}), **(spec.get("Labels") or {})}
+    written = [m for m in mounts if not m.get("ReadOnly")]
+    kept = [m for m in written if not _is_portable((m.get("VolumeOptions") or {}).get("Labels"))]
     mode, settings = next(iter((spec.get("Mode") or {"Replicated": {}}).items()))
     return {
         "name": spec["Name"],
@@ -116,6 +126,8 @@ def _service(row: Mapping[str, Any], tasks: List[Dict[str, Any]]) -> Dict[str, A
             m["Source"] for m in mounts if m.get("Type") == "volume" and _may_be_on_node(m)
         ],
         "binds": [m["Source"] for m in mounts if m.get("Type") == "bind" and not m.get("ReadOnly")],
+        "disposable": labels.get(_SETTING) == "disposable",
+        "expendable": sorted({m["Source"] for m in mounts} - {m["Source"] for m in kept}),
         "tasks": tasks,
     }
 

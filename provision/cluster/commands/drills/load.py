@@ -12,14 +12,17 @@ from provision.access.swarm import answering_manager, swarm_of
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.cluster.commands.drills.drill import DrillRun, repair_leftovers
 from provision.cluster.commands.drills.writers import Writers
-from provision.cluster.steps.operation import PRECHECK_TIMEOUT, all_checks
+from provision.cluster.nodes.planning import plan_pins
+from provision.cluster.placement import pins
+from provision.cluster.steps.operation import (
+    PRECHECK_TIMEOUT,
+    SETTLE_TIMEOUT,
+    Operation,
+    all_checks,
+)
 from provision.cluster.steps.playbooks import run_playbooks
+from provision.cluster.survey.effects import data_left_behind
 from provision.cluster.survey.look import look
-from provision.cluster.survey.model import Survey
-from provision.cluster.survey.restart import departures
-from provision.cluster.swarm.drain import Slot
-from provision.notices import Notice
-from provision.terminal import clean
 from provision.verify.checks.base import Check
 from provision.verify.checks.workload import Workload, remove_labelled
 
@@ -37,7 +40,7 @@ as healthy ten seconds after its return, and machines may be slow."""
 class BackgroundLoad:
     """A service and writers that run during a drill.
 
-    Before they start, the users' tasks that a fault may separate from their data are named.
+    Until the drill ends, the users' services that have data but no home are pinned to their nodes.
 
     Raises:
         MachineError: the cluster is not healthy. Nothing was changed.
@@ -47,12 +50,7 @@ class BackgroundLoad:
         self._run = run
         self._checks = all_checks(run.cluster)
         require_healthy(run, self._checks)
-        self._data_tasks = data_tasks(look(run.cluster, run.sessions, parts=["engine"]))
-        for (task, node), data in self._data_tasks.items():
-            if run.target is None or run.target.name == node:
-                run.note(
-                    Notice.warning(f"{task} may move away from {node}, and from its data in {data}")
-                )
+        keep_with_data(run)
         self.service = Service(run)
         self.writers = Writers(run)
 
@@ -66,25 +64,28 @@ class BackgroundLoad:
             The longest pause between acknowledged writes on an unaffected node, in seconds.
         """
         self._run.settle([*self._checks, *self.service.checks], RECOVERY_TIMEOUT)
-        pause = self.writers.check(unaffected=unaffected)
-        if self._data_tasks:
-            now = data_tasks(look(self._run.cluster, self._run.sessions, parts=["engine"]))
-            for (task, node), data in self._data_tasks.items():
-                if (task, node) not in now:
-                    self._run.note(
-                        Notice.warning(f"{task} has left {node}, which has its data in {data}")
-                    )
-        return pause
+        return self.writers.check(unaffected=unaffected)
 
 
-def data_tasks(survey: Survey) -> dict[tuple[str, str], str]:
-    """Return the local data of the tasks that could start on another node, by task and node."""
-    return {
-        (str(Slot.of(fate.task)), name): clean(", ".join(fate.data))
-        for name in survey.nodes
-        for fate in departures(survey, name)
-        if fate.rivals
+def keep_with_data(run: DrillRun) -> None:
+    """Pin the services that a fault could start on empty volumes, until the drill's cleanup."""
+    survey = look(run.cluster, run.sessions, parts=["engine"])
+    services = {
+        service.name
+        for service in survey.services
+        for node in service.running_on
+        if run.target is None or run.target.name == node
+        if data_left_behind(survey, service, node)
     }
+
+    def note(line: str) -> None:
+        run.note(line)
+
+    operation = Operation(run.cluster, run.sessions, note)
+    for step in plan_pins(survey, services):
+        # Cleanups run in reverse order, so the fault is repaired before this one.
+        run.cleanup.callback(pins.release_after_outage, operation, SETTLE_TIMEOUT)
+        step.run(operation)
 
 
 def require_healthy(run: DrillRun, checks: Sequence[Check]) -> None:

@@ -17,6 +17,7 @@ from provision.cluster.commands.drills import leader_failures, node_failures
 from provision.cluster.commands.drills.choice import Situation
 from provision.cluster.commands.drills.drill import Drill, DrillRun, Moment, Report, leftovers
 from provision.cluster.commands.drills.leaders import observe
+from provision.cluster.executor import caller
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.node_variables import setting
@@ -28,6 +29,7 @@ from provision.cluster.steps.operation import (
     convert_no_answer,
 )
 from provision.cluster.steps.step import Step
+from provision.cluster.survey.effects import of_ended_tasks, of_temporary_containers
 from provision.cluster.survey.interruption import of_engine, of_tasks
 from provision.cluster.survey.model import Survey
 from provision.errors import UsageError
@@ -72,7 +74,8 @@ def run_drills(
         progress: gets the lines outside of drills, such as who has the cluster's lock.
 
     Raises:
-        UsageError: the cluster or node does not exist, the cluster does not allow drills, or
+        UsageError: the cluster or node does not exist, the cluster does not allow drills, a fault
+            could delete an anonymous volume with files, or
             ``node`` is given for a drill that chooses its own node.
         MachineError: the cluster is not healthy, or did not recover in time. The fault is repaired.
     """
@@ -97,9 +100,10 @@ def run_drills(
             run.require(operation.checks(), PRECHECK_TIMEOUT)
         return [RunDrill(drill, target, now, survey, observer, reports) for drill in possible]
 
+    # The cluster's variables allow the disruption. The output is the observer's, and may be JSON.
+    consent = Consent(yes=True, delete_volumes=caller.current().consent.delete_volumes)
     with _signals_as_interrupt():
-        # The cluster's variables are the consent. The output is the observer's, and may be JSON.
-        execute(workspace, name, plan, consent=Consent(yes=True), progress=progress)
+        execute(workspace, name, plan, consent=consent, progress=progress)
     return reports
 
 
@@ -140,6 +144,10 @@ class RunDrill(Step[Operation]):
                     Effect(Verb.STOP, Kind.PART, "traffic with the other nodes", name, when)
                 )
                 effects += of_tasks(self.survey, name, Verb.STOP, when)
+            if "docker" in stops:
+                effects += of_temporary_containers(self.survey, name)
+            if "docker" in stops or "network" in stops:
+                effects += of_ended_tasks(self.survey, name)
         return effects
 
     def run(self, operation: Operation, /) -> None:

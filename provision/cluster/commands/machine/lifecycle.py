@@ -15,7 +15,7 @@ from provision.cluster.inventories.roles import refuse_succession
 from provision.cluster.model.changes import Effect
 from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.machine_steps import IssueCertificates, RemoveCluster, Start
-from provision.cluster.nodes.observe import contents
+from provision.cluster.nodes.observe import contents, observe_stop
 from provision.cluster.nodes.planning import plan_machine_removal, plan_stop
 from provision.cluster.nodes.snapshot import NodesSnapshot
 from provision.cluster.nodes.steps import Unpin
@@ -86,7 +86,8 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Pr
 
 
 def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Step[Operation]]:
-    snapshot = NodesSnapshot(execution.cluster.declaration, execution.survey_with(names))
+    survey = execution.survey_with(names)
+    snapshot = observe_stop(execution.cluster, execution.sessions, survey, names)
     return plan_stop(snapshot, names, kill=kill)
 
 

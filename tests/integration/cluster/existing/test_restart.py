@@ -143,8 +143,11 @@ def _kill_when_drained(cluster: CommandLine, *arguments: str) -> None:
         os.killpg(process.pid, signal.SIGKILL)
 
 
-def test_drain_names_the_data_that_stays_behind_and_the_tasks_without_room(swarm: Swarm) -> None:
-    result = swarm.cluster.run("node", "drain", swarm.worker.name, expect=1)
-    assert "db.1 leaves its data behind: db_data" in result.stdout
+def test_drain_keeps_a_service_with_its_data_and_names_the_tasks_without_room(swarm: Swarm) -> None:
+    drain = ("node", "drain", swarm.worker.name)
+    assert "used by service cache" in swarm.cluster.run(*drain, expect=2).stderr
+    result = swarm.cluster.run(*drain, "--delete-volumes", expect=1)
+    assert "now the home of service db" in result.stdout
+    assert "db_data" not in swarm.manager.run("docker volume ls --quiet")
     assert f"{swarm.worker.name} is drained, but" in result.stderr
     assert "0 of 1 replicas of edge run elsewhere (no suitable node" in result.stderr

@@ -70,7 +70,8 @@ def survey(
 
 
 def losses(nodes: Survey, **options: Any) -> list[str]:
-    return [effect.name for effect in of_removal(nodes, ["n2"], **options) if effect.loses_data]
+    effects = of_removal(nodes, ["n2"], **options)
+    return [effect.name for effect in effects if effect.loses_data and effect.destroys]
 
 
 @pytest.mark.parametrize(
@@ -105,7 +106,7 @@ def test_a_server_keeps_its_volume_but_the_service_moves_without_it() -> None:
     effects = of_removal(survey([service()]), ["n2"], kept=["n2"])
     assert [(effect.verb, effect.name) for effect in effects] == [("move", "db"), ("keep", "data")]
     assert "without the data in data" in str(effects[0])
-    assert not any(effect.loses_data for effect in effects)
+    assert [effect.loses_data for effect in effects] == [True, False]
 
 
 def test_system_paths_are_no_data() -> None:

@@ -132,9 +132,9 @@ def test_a_drill_loses_no_writes_and_reports_plausible_times(
 ) -> None:
     report = json.loads(cluster.run("drill", name, "--json", "-", timeout=1500).stdout)
     assert report["passed"], report
-    warning = report["moments"][0]["text"]
-    assert warning.startswith("warning: db.1 may move away from")
-    assert warning.endswith("its data in db_data")
+    assert "service db is constrained to its data" in str(report["moments"])
+    copies = [n for n in (1, 2, 3) if "db_data" in cluster.on(n, "docker volume ls --quiet")]
+    assert len(copies) == 1
     measurements = [measurement for measurement in report["measurements"] if measurement["minimum"]]
     assert any("run on other nodes" in measurement["name"] for measurement in measurements)
     assert all(measurement["seconds"] >= measurement["minimum"] for measurement in measurements)
