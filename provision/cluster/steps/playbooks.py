@@ -13,6 +13,7 @@ from provision.cluster.inventories import logins
 from provision.cluster.project.project_roles import copies_for
 from provision.errors import EXIT_ABORTED, MachineError
 from provision.inventory import Inventory
+from provision.machines import rehearsal_passwords
 from provision.notices import Notice
 from provision.playbook import load_playbook
 from provision.report.command_output import CommandOutput, PhaseOutput
@@ -106,6 +107,8 @@ def run_playbooks(
         for name in cluster.endpoints.keys() & inventory.hosts.keys():
             inventory.add_host(name, vars=logins.become_variables(cluster.become(name)))
     access: dict[str, Any] = {"vault": inventory.vault}
+    if cluster.declaration.is_rehearsal:
+        access["password_store"] = rehearsal_passwords.store_in(cluster.store.directory)
     access |= logins.run_options(cluster.declaration, cluster.endpoints)
     options = RunOptions(
         check=check,
@@ -114,6 +117,7 @@ def run_playbooks(
         pending_handlers=cluster.store.pending_handlers,
         task_timeout=TASK_TIMEOUT,
         replaced_roles=roles,
+        outlives_connection=False,  # The cluster's lock does not outlive it either.
         **access,
     )
     failures = _Failures()

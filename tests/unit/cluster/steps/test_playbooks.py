@@ -47,7 +47,7 @@ def cluster_of(inventory: Path) -> Any:
         store=store,
         project=ProjectFile(),
         variables={},
-        declaration=SimpleNamespace(servers=[], is_rehearsal=False),
+        declaration=SimpleNamespace(servers=[], machines=[], is_rehearsal=False),
         endpoints={},
         inventory=lambda: load_inventory([str(inventory)]),
     )
