@@ -69,8 +69,8 @@ def export_(
 ) -> None:
     """Export a cluster to an encrypted file.
 
-    Without --for, FILE contains everything, including your own keys and the certificate
-    authorities. Use it as a backup, or to hand over the cluster.
+    Without --for, FILE contains everything, including your own keys, the certificate
+    authorities and the settings. Use it as a backup, or to hand over the cluster.
 
     With --for, FILE contains that person's SSH key and client certificate, and the cluster's
     secrets: Consul's gossip key and client certificate, the secret from which all its tokens are
@@ -157,6 +157,14 @@ def import_(
         )
     if take_over and (names := ", ".join(imported.people)):
         click.echo(f"these people still have access: {names}")
+    for path in imported.unreviewed:
+        click.echo(
+            Notice.warning(
+                f"{path} is encrypted, or could read files or run programs on this machine; review "
+                f"it and move it to {cluster.store.secrets.parent} before you change the nodes"
+            ),
+            err=True,
+        )
     if imported.keyless:
         click.echo(
             Notice.warning(

@@ -17,6 +17,7 @@ WORKSPACE/clusters/NAME/            0700
     joining-consul                  the nodes that ``bootstrap swarm`` has begun to join to Consul
     taken-over                      when this workspace took the cluster over from another one
     reclaiming                      exists while ``cluster reclaim`` has not finished
+    unreviewed/                     imported settings that the user has to review
     imported.json                   home of the cluster, if it is not this workspace
     facts/, tree/, log_plays/       what a rehearsal or a test stores by host name
     retry/                          the retry files of a test with ansible-playbook
@@ -107,6 +108,7 @@ class ClusterStore:
         self.first_bootstrap = self.directory / "first-bootstrap"
         self.joining_consul = self.directory / "joining-consul"
         self.imported = self.directory / "imported.json"
+        self.unreviewed = self.directory / "unreviewed"
         self.links = self.directory / "links"
         self.reclaiming = self.directory / "reclaiming"
         self._taken_over = self.directory / "taken-over"
@@ -339,6 +341,15 @@ class ClusterStore:
         """Remove the cluster's directory with all its files."""
         with suppress(FileNotFoundError):
             shutil.rmtree(self.directory)
+
+    def require_reviewed(self) -> None:
+        """Raise UsageError if a command would do without settings that an import has held back."""
+        if files := [str(path) for path in sorted(self.unreviewed.rglob("*")) if path.is_file()]:
+            raise UsageError(
+                f"nothing was changed, because these imported settings of cluster '{self.name}' "
+                f"are not reviewed: {', '.join(files)}",
+                hint=f"read each file, then move it to {self.secrets.parent}, or delete it",
+            )
 
     def require_home(self) -> None:
         """Raise UsageError if the cluster was imported."""

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
 from provision.cluster.commands.machine.engine_options import VARIABLES
-from provision.cluster.commands.sharing import routes, sealed
+from provision.cluster.commands.sharing import routes, sealed, settings
 from provision.cluster.commands.sharing.origin import Origin
 from provision.cluster.credentials.grants import Grant, Grants
 from provision.cluster.model.declaration import Declaration
@@ -26,7 +26,7 @@ CLUSTER_KEY = "id_ed25519"
 """In an export, this value of ``key_file`` stands for the cluster's own key."""
 
 _FILES = ("id", CLUSTER_KEY, f"{CLUSTER_KEY}.pub", SECRETS)
-_FOLDERS = ("host_vars", "tls", "consul", "grants")
+_FOLDERS = ("host_vars", "tls", "consul", "grants", "registry")
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +61,7 @@ def export(workspace: Path, name: str, passphrase: str, person: str | None = Non
         assert state is not None
         origin = Origin.of_workspace(cluster.store, person or "")
         if person is None:
+            cluster.store.require_reviewed()
             bundle = Bundle(origin, _portable_state(state, cluster), dict(_all_files(cluster)))
         else:
             grant = Grants(cluster.store).find(person)
@@ -122,6 +123,7 @@ def _all_files(cluster: Cluster) -> Iterator[tuple[str, str]]:
     for path in paths:
         if path.is_file():
             yield path.relative_to(root).as_posix(), path.read_text(encoding="utf-8")
+    yield from settings.exported(cluster.store)
 
 
 def _files_for_person(cluster: Cluster, grant: Grant) -> Iterator[tuple[str, str]]:
@@ -147,8 +149,8 @@ def _files_for_person(cluster: Cluster, grant: Grant) -> Iterator[tuple[str, str
 # An export may be malicious, so it may contain only these paths, and no hidden files.
 _WORD = r"[A-Za-z0-9_@][A-Za-z0-9_.@-]*"
 _PATH = re.compile(
-    r"id|id_ed25519(?:\.pub)?|group_vars/all/secrets\.yml"
-    rf"|host_vars/{_WORD}\.yml|(?:tls|consul|grants)/(?:{_WORD}/)*{_WORD}"
+    r"id|id_ed25519(?:\.pub)?"
+    rf"|host_vars/{_WORD}\.yml|(?:tls|consul|grants|registry|group_vars/all)/(?:{_WORD}/)*{_WORD}"
 )
 
 _TEMPLATE = re.compile(r"\{[{%#]")
@@ -199,14 +201,15 @@ class Bundle:
         except (ValueError, KeyError, TypeError, AttributeError, UsageError) as error:
             raise DataError(f"the export is not valid: {error}") from None
         for path in bundle.files:
-            if not _PATH.fullmatch(path):
+            is_generated = path.startswith(settings.FOLDER) and not settings.is_setting(path)
+            if not _PATH.fullmatch(path) or (is_generated and path != SECRETS):
                 raise DataError(f"the export contains an unexpected file: {path!r}")
         _check_secrets(bundle.files.get(SECRETS, ""))
         _refuse_template("state", states.dump(bundle.state))
         for path, text in bundle.files.items():
             if path.startswith("host_vars/"):
                 _check_host_variables(path, text)
-            else:
+            elif not settings.is_setting(path):  # ``settings.take_over`` checks those.
                 _refuse_template(path, text)
         return dataclasses.replace(bundle, state=state)
 

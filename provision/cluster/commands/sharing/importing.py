@@ -15,7 +15,7 @@ from pathlib import Path
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.sharing import origin as origins
-from provision.cluster.commands.sharing import routes, sealed
+from provision.cluster.commands.sharing import routes, sealed, settings
 from provision.cluster.commands.sharing.exporting import CLUSTER_KEY, Bundle
 from provision.cluster.commands.sharing.ssh_keys import find_private_key
 from provision.cluster.connections.machine_lookup import ClusterMachine
@@ -34,7 +34,15 @@ from provision.machines.state import ClusterState
 from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
 
-_HOME_ONLY = ("grants/", "host_vars/", "tls/spare/", "tls/clients.pem", "consul/servers/")
+_GUEST_VARIABLES = "docker_tls.yml"
+_HOME_ONLY = (
+    "grants/",
+    "host_vars/",
+    "tls/spare/",
+    "tls/clients.pem",
+    "consul/servers/",
+    "registry/",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +54,7 @@ class Imported:
         people: the people with access to a cluster that was taken over.
         without_proxy: servers that the exporter reaches with a ProxyCommand, which is not imported,
             and for which this user's ssh has no proxy.
+        unreviewed: the files with settings that are not applied until the user has reviewed them.
     """
 
     cluster: Cluster
@@ -53,6 +62,7 @@ class Imported:
     keyless: Sequence[str]
     people: Sequence[str] = ()
     without_proxy: Sequence[str] = ()
+    unreviewed: Sequence[Path] = ()
 
 
 def import_cluster(
@@ -153,7 +163,7 @@ def _import_as_guest(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) 
             store.write_file(store.directory / path, text)
     # Playbooks that use this inventory must not replace the certificates on the nodes.
     tls_variables = dump_data({"docker_tls": True, "docker_tls_keep": True})
-    store.write_file(store.secrets.with_name("docker_tls.yml"), tls_variables)
+    store.write_file(store.secrets.with_name(_GUEST_VARIABLES), tls_variables)
     if bundle.origin.person and ssh_key is None:
         if CLUSTER_KEY in bundle.files:
             ssh_key = store.private_key
@@ -167,8 +177,11 @@ def _import_as_guest(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) 
 
 def _take_over(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imported:
     store.consul_disabled.unlink(missing_ok=True)  # The export has this file if it applies.
+    store.secrets.with_name(_GUEST_VARIABLES).unlink(missing_ok=True)
     for path, text in bundle.files.items():
-        store.write_file(store.directory / path, text)
+        if not settings.is_setting(path):
+            store.write_file(store.directory / path, text)
+    unreviewed = settings.take_over(store, bundle.files)
     imported = _save(store, bundle, _with_key(bundle.state, ssh_key), ssh_key)
     docker_tls.ensure(imported.cluster)
     consul_tls.ensure(imported.cluster)
@@ -178,7 +191,7 @@ def _take_over(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imp
     journal.RECLAIM.clear(store)
     store.imported.unlink(missing_ok=True)
     people = [grant.name for grant in grants.all() if not grant.revoked]
-    return dataclasses.replace(imported, people=people)
+    return dataclasses.replace(imported, people=people, unreviewed=unreviewed)
 
 
 def _save(
@@ -295,4 +308,4 @@ def _clear(store: ClusterStore) -> None:
 def _is_home_only(path: str) -> bool:
     """Return whether only the home workspace needs a file, such as the key of an authority."""
     is_key = path.startswith(("tls/", "consul/")) and path.endswith("-key.pem")
-    return is_key or path == "id" or path.startswith(_HOME_ONLY)
+    return is_key or path == "id" or path.startswith(_HOME_ONLY) or settings.is_setting(path)

@@ -203,7 +203,7 @@ def test_taking_over_imports_the_identity_driver_and_grants(
         ({"files": {"../../outside": "x"}}, "an unexpected file"),
         ({"files": {"tls/../../outside": "x"}}, "an unexpected file"),
         ({"files": {"/etc/passwd": "x"}}, "an unexpected file"),
-        ({"files": {"group_vars/all/evil.yml": "x"}}, "an unexpected file"),
+        ({"files": {"group_vars/all/tls.yml": "x"}}, "an unexpected file"),
         ({"files": {SECRETS: 'a: \'{{ lookup("pipe", "id") }}\''}}, "are not plain text"),
         ({"files": {SECRETS: "ansible_connection: local"}}, "contain 'ansible_connection'"),
         ({"files": {SECRETS: "- a"}}, "are not plain text"),
