@@ -12,7 +12,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import merged, names, rehearsal, source
 from provision.cluster.model.request import MAX_MANAGERS
 from provision.cluster.project.project_file import FILE, ProjectFile
-from provision.cluster.rehearsal import differences, network
+from provision.cluster.rehearsal import differences, network, real_servers
 from provision.inventory import Inventory
 from provision.inventory.rehearsal import Rehearsal
 
@@ -41,6 +41,8 @@ def notes(
     is_adapted = cluster.declaration.inventory_machines and not cluster.declaration.is_rehearsal
     if is_adapted and sources:
         lines += _rehearsal(cluster, sources[0], project or ProjectFile())
+    if real_servers.of_cluster(cluster) is not None:
+        lines.append(real_servers.CLOSED)
     for variable, text in cluster.declaration.machine_overrides.items():
         lines.append(f"{variable} is {text} for all machines; `-e {variable}=` undoes this")
     if present:
@@ -132,7 +134,6 @@ def _rehearsal(cluster: Cluster, inventory: Inventory, project: ProjectFile) -> 
         omitted |= real_hosts.omissions(real_hosts.rendered(host, inventory.variables(host)))
     if omitted:
         yield f"replaced or dropped, so as to contact no real host: {', '.join(sorted(omitted))}"
-        yield "your own tasks, lookups and services can still reach any address that they name"
     if declaration.limit not in ("", "all"):
         yield f"only hosts in '{declaration.limit}' become machines; `--limit all` undoes this"
 

@@ -12,6 +12,7 @@ from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.steps import (
+    CloseRealServers,
     Connect,
     CreateMachines,
     Imitate,
@@ -24,6 +25,7 @@ from provision.cluster.commands.up.steps import (
 )
 from provision.cluster.model.changes import Effect, Verb
 from provision.cluster.nodes import resize
+from provision.cluster.rehearsal import real_servers
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.phases import Phase
 from provision.cluster.steps.step import Step
@@ -36,12 +38,14 @@ def plan(proposal: UpProposal, request: UpRequest) -> list[Step[Operation] | Pha
     """Return the phases as the terminal shows them. One without steps is left out there."""
     machines = Machines(proposal.specs)
     is_rehearsal = proposal.cluster.declaration.is_rehearsal
+    has_real_servers = real_servers.of_cluster(proposal.cluster) is not None
     return [
         Announce(proposal, question=_question(proposal.plan), notes=_adoptions(proposal)),
         Phase("Leaving nodes", _remove_nodes(proposal), _departed(proposal)),
         Phase("Node image", _prepare_image(proposal, request, machines)),
         Phase("Machines", _create_machines(proposal, request, machines)),
         *([Phase("Rehearsal", [Imitate()])] if is_rehearsal else []),
+        *([Phase("Guard", [CloseRealServers()])] if has_real_servers else []),
         Phase("Connections", [Connect(proposal.survey)] if request.install else []),
         Phase("Restarts", _restart_resized_vms(proposal, request)),
         Phase(

@@ -25,6 +25,7 @@ from provision.cluster.model.changes import Effect
 from provision.cluster.nodes import port_restriction, resize
 from provision.cluster.nodes.creation import create_missing, prepare
 from provision.cluster.nodes.data import replacement
+from provision.cluster.rehearsal import real_servers
 from provision.cluster.rehearsal.imitation import imitate
 from provision.cluster.steps import ownership
 from provision.cluster.steps.operation import Operation
@@ -201,6 +202,19 @@ class Imitate(SetupStep):
             ownership.require_owner(machines, operation.sessions)
             imitate(machines, operation.sessions, operation.subscribers)
             return quantity(len(machines.endpoints), "machine")
+
+
+@dataclass(frozen=True, slots=True)
+class CloseRealServers(SetupStep):
+    """Run playbooks/rehearsal/guard.yml on the nodes."""
+
+    def describe(self) -> str:
+        return "keep the machines from the real servers"
+
+    def run(self, operation: Operation, /) -> str:
+        ownership.require_owner(operation.cluster, operation.sessions)
+        real_servers.close(operation.cluster, operation.sessions, operation.subscribers)
+        return "real servers and private networks are closed"
 
 
 @dataclass(frozen=True, slots=True)
