@@ -11,14 +11,16 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from http import HTTPStatus
+from ipaddress import ip_address
 from pathlib import Path
 from typing import TypeVar
 from urllib.parse import unquote, urlsplit
 
 from provision.agent.pace import Pace
-from provision.errors import MachineError
+from provision.errors import MachineError, UsageError
 from provision.machines.driver import Progress
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
@@ -97,8 +99,11 @@ def download(url: str, checksum: Checksum | None, progress: Progress) -> Path:
     """Return a file in the cache. Download what is missing, and remove its older versions.
 
     Raises:
+        UsageError: neither a checksum nor TLS would protect the download.
         MachineError: the download failed, or its checksum is wrong.
     """
+    if checksum is None:
+        _require_protected(url)
     folder = _cache_folder(url)
     folder.mkdir(parents=True, exist_ok=True)
     complete = folder / f"{checksum.digest[:32] if checksum else 'unverified'}.complete"
@@ -126,6 +131,19 @@ def download(url: str, checksum: Checksum | None, progress: Progress) -> Path:
             if path != complete:
                 path.unlink()
     return complete
+
+
+def _require_protected(url: str) -> None:
+    """Raise UsageError if others can change what a URL returns."""
+    parts = urlsplit(url)
+    is_loopback = parts.hostname == "localhost"
+    with suppress(ValueError):
+        is_loopback = ip_address(parts.hostname or "").is_loopback
+    if parts.scheme != "https" and not is_loopback:
+        raise UsageError(
+            f"{without_query(url)} cannot be verified, because it has no checksum and no TLS",
+            hint="append #sha256=DIGEST to the URL of the image",
+        )
 
 
 def _cache_folder(url: str) -> Path:
@@ -169,6 +187,8 @@ def _append(url: str, path: Path, progress: Progress, is_verified: bool) -> None
         response = _open(url, {})
     is_rest = response.status == HTTPStatus.PARTIAL_CONTENT
     with response, path.open("ab" if is_rest else "wb") as file:
+        if not is_verified:  # A redirect may have left TLS.
+            _require_protected(response.url)
         tag = response.headers["ETag"] or response.headers["Last-Modified"] or ""
         version.write_text(tag, encoding="latin-1")
         total = file.tell() + (response.length or 0) if response.length is not None else 0

@@ -139,8 +139,6 @@ def _file_of(image: Image, progress: Progress) -> Path:
             raise
         progress("", Notice.note(f"using the image in the cache, because {error.message}"))
         return file
-    if checksum is None:
-        progress("", Notice.warning(f"{image} is not verified; append #sha256=DIGEST to verify it"))
     return download.download(image.url, checksum, progress)
 
 

@@ -118,11 +118,28 @@ def test_debians_image_is_never_used_without_its_checksum(server):
         ensure(None)
 
 
-def test_only_a_download_without_any_checksum_gets_a_warning(server):
-    server.files["/own.img"] = server.files["/own.box"] = DISK
-    assert "warning: " in ensure(f"{server.url}/own.img")[1]
-    assert "warning: " not in ensure(f"{server.url}/own.box#sha256={DIGEST.upper()}")[1]
-    assert "warning: " not in ensure(server.url + LATEST + NAME)[1]
+def test_a_download_from_this_machine_needs_no_checksum(server):
+    server.files["/own.img"] = DISK
+    assert "adding the box" in ensure(f"{server.url}/own.img")[1]
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"])
+def test_a_download_that_arrives_without_tls_needs_a_checksum(server, monkeypatch, scheme):
+    """The local server answers in place of images.example, as if that redirected to HTTP."""
+    open_url = download._open
+
+    def open_locally(url, headers):
+        path = url.partition("images.example")[2]
+        response = open_url(server.url + path, headers)
+        response.url = f"http://images.example{path}"
+        return response
+
+    monkeypatch.setattr(download, "_open", open_locally)
+    server.files["/own.box"] = DISK
+    url = f"{scheme}://images.example/own.box"
+    with pytest.raises(UsageError, match="no checksum and no TLS"):
+        ensure(url)
+    assert "adding the box" in ensure(f"{url}#sha256={DIGEST.upper()}")[1]
 
 
 @pytest.mark.parametrize(
