@@ -1,4 +1,12 @@
 ---
+# provision/agent/cluster/disk_notes.py writes these files.
+- name: Let Docker start without the disks of services
+  ansible.builtin.command:
+    argv: [find, /usr/local/lib/systemd/system/docker.service.d, -name, "provision-disk-*", -print, -delete]
+    removes: /usr/local/lib/systemd/system/docker.service.d
+  register: docker_disks_released
+  changed_when: "'provision-disk-' in docker_disks_released.stdout | default('')"
+
 - name: Remove the role's settings and files
   ansible.builtin.command:
     argv: "{{ docker_program }}"
