@@ -45,6 +45,27 @@ def test_a_disk_that_is_missing_after_a_boot_is_named_and_keeps_its_backup(shop)
     shop("deploy rm books --yes")
 
 
+def test_docker_starts_only_with_a_recorded_disk_of_fstab(shop):
+    disk, mount = f"{DISK}-boot", "'/mnt/boot disk'"
+    shop.on(2, f"mkdir -p {mount} {disk} && mount --bind {disk} {mount}")
+    on_worker = {"constraints": [f"node.hostname=={shop.node(2)}"]}
+    shop.deploy("boot", notes("/mnt/boot disk:/text", placement=on_worker))
+    shop("deploy rm boot --yes")
+
+    def boot_with(entry):
+        """Return the state of Docker after a start without the disk, with an entry in fstab."""
+        return shop.on(
+            2,
+            f"systemctl stop docker.socket docker; umount {mount}; "
+            f"printf %s '{entry}' >/etc/fstab; "
+            "systemctl daemon-reload; systemctl start docker; systemctl is-active docker; true",
+        ).split()[-1]
+
+    assert boot_with(r"none /mnt/boot\040disk missingfs nofail 0 0") == "inactive"
+    assert boot_with("") == "active"
+    shop.wait_until_healthy()
+
+
 def test_a_volume_on_a_device_keeps_its_options_and_its_node(shop):
     layers = {name: f"{DISK}-{name}" for name in ("lowerdir", "upperdir", "workdir")}
     for number in (1, 2):
@@ -56,7 +77,7 @@ def test_a_volume_on_a_device_keeps_its_options_and_its_node(shop):
     (home,) = (n for n in (1, 2) if shop.on(n, f"ls {layers['upperdir']}"))
 
     assert "it is on a device" in shop("cluster home layers_app --move", expect=2)
-    assert "not saved: volume layers_text" in shop("cluster backup")
+    assert "volume layers_text" in shop("cluster backup", expect=1).partition("lacks:")[2]
     shop(f"node drain {home}", expect=None)
     assert not shop.on(3 - home, "docker ps -qf name=layers_app")
     shop(f"node activate {home}")
