@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import names
 from provision.cluster.inventory_cache import cached
-from provision.errors import Location, TemplateError
+from provision.errors import Location, ProvisionError, TemplateError
 
 if TYPE_CHECKING:
     from provision.inventory import Host, Inventory
@@ -102,6 +103,14 @@ def setting(cluster: Cluster, name: str, variable: str, default: Any = None) -> 
         error.message = f"{variable} cannot be rendered: {error.message}"
         error.hint = error.hint or "use only variables of the inventory in it, and no facts"
         raise
+
+
+def proxy_environment(cluster: Cluster, name: str) -> dict[str, str]:
+    """Return the variables with which a node downloads packages."""
+    with suppress(ProvisionError):  # Only playbooks can render a proxy that needs facts.
+        proxies = setting(cluster, name, "proxy_environment") or {}
+        return {str(key): str(value) for key, value in proxies.items()}
+    return {}
 
 
 def require_readable(cluster: Cluster) -> None:

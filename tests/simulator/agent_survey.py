@@ -7,6 +7,7 @@ from provision.agent.cluster.survey import engine
 from provision.agent.cluster.survey.owner import MARK
 from provision.agent.docker.engine_api import EngineError
 from provision.errors import MachineError
+from tests.simulator import agent_port_rules
 
 
 def survey(lab, machine, parts):
@@ -27,6 +28,8 @@ def survey(lab, machine, parts):
     if "consul_agent" in parts:
         agent = _get(lab, machine, "http://127.0.0.1:8500/v1/agent/self", None)
         answer["consul_agent"] = agent | {"info": agent.get("info", {}).get("Config", {})}
+    if "network" in parts:
+        answer["network"] = agent_port_rules.survey(machine)
     if "reboot" in parts:
         answer["reboot"] = reboots.reason(str(machine.root))
     return answer

@@ -6,10 +6,9 @@ import os
 import subprocess
 from typing import List
 
-from provision.agent.cluster.survey.network import RULES, TABLE
+from provision.agent.cluster.survey.network import NFT, RULES, TABLE
 from provision.agent.filesystem import files
 
-NFT = "/usr/sbin/nft"
 SERVICE = "provision-ports.service"
 
 UNIT_FILE = f"/etc/systemd/system/{SERVICE}"

@@ -1,12 +1,15 @@
-"""Restrict the cluster's ports to its nodes, with an nftables table of its own.
+"""Close the cluster's ports to other machines, with an nftables table of its own.
 
-The table only drops packets to these ports, so it neither opens nor closes anything else. The nodes
-store the settings with the rules, which therefore outlast ``-e``, an import and a reclaim.
+By default, servers close what has no authentication: the overlay networks' port, and the routes to
+Docker's bridges. ``cluster_restrict_ports`` adds the other ports. The table only drops packets, so
+it opens nothing. The nodes store the settings with the rules, which therefore outlast ``-e``, an
+import and a reclaim.
 """
 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
@@ -20,21 +23,24 @@ from provision.agent.cluster import port_rules
 from provision.agent.cluster.port_rules import SERVICE
 from provision.agent.cluster.survey.network import TABLE
 from provision.agent.packages.aptget import LOCK_TIMEOUT
-from provision.cluster.cluster import Cluster, call_module
+from provision.cluster.cluster import Cluster
 from provision.cluster.model.changes import Change
-from provision.cluster.node_variables import declared_variables
+from provision.cluster.node_variables import declared_variables, proxy_environment
 from provision.cluster.survey.interfaces import addresses_of, parse_ip
 from provision.cluster.survey.look import look, look_at_machines
-from provision.cluster.survey.model import Survey
+from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.survey.network import data_path_port
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import Progress
 from provision.notices import Notice
-from provision.transport.session import Sessions
+from provision.transport.session import Request, Sessions
 
 SWITCH, SOURCES = "cluster_restrict_ports", "cluster_allow_from"
 
 _REMOVAL = "remove the restriction of its ports"
+
+_BRIDGES = '"docker0", "docker_gwbridge"'
+"""The bridges that Docker creates by itself. Those of the owner's networks are left alone."""
 
 _SWITCHES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 
@@ -48,12 +54,23 @@ class Rules:
         sources: further networks that are allowed.
         ports: the restricted ports by protocol.
         vxlan: the port of the overlay networks, for commands that do not ask the swarm.
+        tunnels: the IDs of the owner's VXLAN devices on that port, whose packets pass.
+        name_server: the address of docker0, at which containers resolve names.
+        uplinks: the interfaces at which other machines could ask that name server.
     """
 
     nodes: Mapping[str, list[str]] = field(default_factory=dict)
     sources: list[str] = field(default_factory=list)
     ports: Mapping[str, list[int]] = field(default_factory=dict)
     vxlan: int = 0
+    tunnels: list[int] = field(default_factory=list)
+    name_server: str = ""
+    uplinks: list[str] = field(default_factory=list)
+
+    @property
+    def has_all_ports(self) -> bool:
+        """Return whether these are the rules of ``cluster_restrict_ports``, and not the default."""
+        return set(self.ports) != {"udp"}
 
     @classmethod
     def load(cls, text: object) -> Rules:
@@ -65,67 +82,105 @@ class Rules:
                 _networks(document["sources"]),
                 dict(document["ports"]),
                 int(document["vxlan"]) % 65536,
+                [int(number) for number in document.get("tunnels", ())],
+                str(parse_ip(document.get("name_server")) or ""),
+                [str(name) for name in document.get("uplinks", ())],
             )
         except ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError:
             return cls()
 
     def text(self) -> str:
         """Return the input of ``nft``, which replaces the table in one transaction."""
-        texts = [*self.sources, *(text for own in self.nodes.values() for text in own)]
-        networks: list[Any] = [ip_network(text) for text in texts]
-        rules = ['iifname { "lo", "docker0", "docker_gwbridge" } accept']
-        for version, keyword in ((4, "ip"), (6, "ip6")):
-            if allowed := [network for network in networks if network.version == version]:
-                rules.append(f"{keyword} saddr {_set(collapse_addresses(allowed))} accept")
-        rules += [
-            f"{name} dport {_set(numbers)} counter drop" for name, numbers in self.ports.items()
-        ]
         lines = [
             f"# {json.dumps(asdict(self))}",
             "# Written by provision. `provision up -e cluster_restrict_ports=false` removes it.",
             f"table {TABLE}",
             f"delete table {TABLE}",
             f"table {TABLE} {{",
-            "  chain input {",
-            "    type filter hook input priority -5; policy accept;",
-            *(f"    {rule}" for rule in rules),
-            "  }",
+            *_chain("input", self._input()),
+            *_chain("forward", self._forward()),
             "}",
         ]
         return "\n".join(lines) + "\n"
 
+    def _input(self) -> Iterator[str]:
+        yield f'iifname {{ "lo", {_BRIDGES} }} accept'
+        yield from _accept([*self.sources, *(text for own in self.nodes.values() for text in own)])
+        if self.tunnels:  # The ID follows the UDP header and 32 bits of flags.
+            yield f"udp dport {self.vxlan} @th,96,24 {_set(self.tunnels)} accept"
+        for protocol, numbers in self.ports.items():
+            yield f"{protocol} dport {_set(numbers)} counter drop"
+        # Linux answers for the address of any interface, so a neighbor only needs a route to it.
+        if self.name_server and self.uplinks:
+            uplinks = _set(f'"{name}"' for name in self.uplinks)
+            for protocol in ("tcp", "udp"):
+                yield f"iifname {uplinks} ip daddr {self.name_server} {protocol} dport 53 drop"
+
+    def _forward(self) -> Iterator[str]:
+        """Yield rules that let only replies and published ports into Docker's bridges."""
+        yield f"oifname != {{ {_BRIDGES} }} accept"
+        yield f"iifname {{ {_BRIDGES} }} accept"
+        yield "ct state established,related accept"
+        yield "ct status dnat accept"
+        yield from _accept(self.sources)
+        # A bridge has IPv6 only if its owner has given it a subnet, which is usually routed.
+        yield "meta nfproto ipv4 counter drop"
+
+
+def _chain(hook: str, rules: Iterable[str]) -> list[str]:
+    return [
+        f"  chain {hook} {{",
+        f"    type filter hook {hook} priority -5; policy accept;",
+        *(f"    {rule}" for rule in rules),
+        "  }",
+    ]
+
+
+def _accept(senders: Iterable[str]) -> Iterator[str]:
+    networks: list[Any] = [ip_network(text) for text in senders]
+    for version, keyword in ((4, "ip"), (6, "ip6")):
+        if allowed := [network for network in networks if network.version == version]:
+            yield f"{keyword} saddr {_set(collapse_addresses(allowed))} accept"
+
 
 def is_on(cluster: Cluster, survey: Survey) -> bool:
-    """Return whether the ports are to be restricted. Without the variable, the nodes decide.
-
-    Raises:
-        UsageError: the variable is not a switch.
-    """
-    value = _variables(cluster).get(SWITCH)
-    if value is None:
-        return any(not survey.nodes[name].is_new for name in _present(survey))
-    if str(value).lower() not in _SWITCHES:
-        raise UsageError(f"{SWITCH} cannot be {value!r}", hint="set it to true or false")
-    return _SWITCHES[str(value).lower()]
+    return bool(_switch(cluster))
 
 
 def require_valid(cluster: Cluster) -> None:
     """Raise UsageError if a setting is not valid."""
-    is_on(cluster, Survey())
+    _switch(cluster)
     _sources(cluster, ())
 
 
 def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
     """Yield the nodes whose rules `up` changes. Raises UsageError if a setting is not valid."""
     present = _present(survey)
-    for name, rules in _outdated(cluster, survey).items():
+    # In an imported cluster, all machines count as servers.
+    protects_servers = not cluster.store.imported.exists()
+    for name, rules in _outdated(cluster, survey, protects_servers=protects_servers).items():
         if rules is None:
             details = "remove the restriction of the cluster's ports"
         elif name in present:
             details = "update the restriction of the cluster's ports"
-        else:
+        elif rules.has_all_ports:
             details = "restrict the cluster's ports to its nodes, with nftables"
+        else:
+            details = (
+                f"restrict UDP {rules.vxlan} to the nodes, and close the routes to Docker's "
+                "bridges, with nftables"
+            )
         yield Change("configure", name, details)
+
+
+def protect(cluster: Cluster, sessions: Sessions, progress: Progress) -> None:
+    """Like ``apply``, and give each server the default rules. Docker has to be installed.
+
+    Only `up` calls this, so that no other command undoes ``-e cluster_restrict_ports=false``.
+    """
+    if cluster.declaration.servers or _switch(cluster):
+        survey = look(cluster, sessions, parts=["engine", "network"])
+        _update(cluster, sessions, progress, survey, protects_servers=True)
 
 
 def apply(
@@ -140,18 +195,29 @@ def apply(
         UsageError: a setting is not valid.
         MachineError: a node cannot load or remove its rules.
     """
-    if survey is not None and not _present(survey) and not is_on(cluster, survey):
+    if survey is not None and not _present(survey) and not _switch(cluster):
         return
     current = _look_again(cluster, sessions, survey or Survey())
-    outdated, view = _outdated(cluster, current), cluster.view(sessions)
+    _update(cluster, sessions, progress, current, protects_servers=False)
+
+
+def _update(
+    cluster: Cluster,
+    sessions: Sessions,
+    progress: Progress,
+    survey: Survey,
+    *,
+    protects_servers: bool,
+) -> None:
+    outdated = _outdated(cluster, survey, protects_servers=protects_servers)
+    view = cluster.view(sessions)
 
     def update(node: Node) -> Iterator[Finding]:
         action = "restrict the cluster's ports with nftables"
+        has_nft = survey.nodes[node.name].network.get("has_nft")
         if (rules := outdated[node.name]) is None:
             view.call(node, port_rules.remove, action=_REMOVAL)
-        elif view.run(node, "test", "-x", port_rules.NFT).rc and (
-            reason := _install_nft(cluster, sessions, node.name)
-        ):
+        elif not has_nft and (reason := _install_nft(cluster, sessions, node.name)):
             yield NoAnswer.for_action(action, node, reason).finding
         else:
             view.call(node, port_rules.load, rules.text(), action=action)
@@ -159,16 +225,23 @@ def apply(
     if findings := view.for_each([node for node in view.nodes if node.name in outdated], update):
         raise MachineError(
             grouping.joined(findings),
-            hint=f"fix the cause and run the same command again, or run `provision up -e "
-            f"{SWITCH}=false`",
+            hint="fix the cause and run the same command again; if your own firewall closes these "
+            f"ports, add `-e {SWITCH}=false`",
         )
     if outdated:
-        state = "are restricted to its nodes" if any(outdated.values()) else "are open again"
-        progress("", Notice.note(f"the cluster's ports {state}"))
-        for name in current.silent:
+        progress("", Notice.note(_summary([rules for rules in outdated.values() if rules])))
+        for name in survey.silent:
             progress(
                 name, Notice.warning("it keeps its old port rules until the next `provision up`")
             )
+
+
+def _summary(loaded: Sequence[Rules]) -> str:
+    if not loaded:
+        return "the cluster's ports are open again"
+    if loaded[0].has_all_ports:
+        return "the cluster's ports are restricted to its nodes"
+    return f"UDP {loaded[0].vxlan} is restricted to the cluster's nodes"
 
 
 def remove(
@@ -202,10 +275,12 @@ def follow_removal(cluster: Cluster, sessions: Sessions, progress: Progress) -> 
 def _install_nft(cluster: Cluster, sessions: Sessions, name: str) -> str:
     """Return why that has failed, or "". The package lists are updated only if necessary."""
     package = {"name": "nftables", "install_recommends": False, "lock_timeout": LOCK_TIMEOUT}
-    target, become = cluster.target(name), cluster.become(name)
+    session = sessions.get(cluster.target(name), cluster.become(name))
+    environment = proxy_environment(cluster, name)
     for update in (False, True):
         args = {**package, "update_cache": update}
-        result = call_module(sessions, target, "apt", args, 3 * LOCK_TIMEOUT, become)
+        request = Request("apt", args, timeout=3 * LOCK_TIMEOUT, env=environment)
+        result = session.call(request).result
         if not result.get("failed"):
             return ""
     return str(result.get("msg"))
@@ -227,22 +302,81 @@ def _present(survey: Survey) -> dict[str, Rules]:
     return {name: Rules.load(text) for name, text in texts.items() if text is not None}
 
 
-def _outdated(cluster: Cluster, survey: Survey) -> dict[str, Rules | None]:
-    """Return the new rules of each node whose rules differ; None for those that lose theirs."""
+def _outdated(
+    cluster: Cluster, survey: Survey, *, protects_servers: bool
+) -> dict[str, Rules | None]:
+    """Return the new rules of each node whose rules differ; None for those that lose theirs.
+
+    Parameters:
+        protects_servers: whether servers without rules get the default ones.
+    """
     present = _present(survey)
+    own = {name: rules for name, rules in present.items() if not survey.nodes[name].is_new}
+    known = list(own.values())
+    sources, switch = _sources(cluster, known), _switch(cluster)
+    # Without the variable, the nodes decide.
+    has_all_ports = any(rules.has_all_ports for rules in known) if switch is None else switch
+
+    def needs_rules(name: str) -> bool:
+        is_protected = protects_servers and cluster.declaration.node(name).is_server
+        return has_all_ports or (switch is None and (is_protected or name in own))
+
     names = [name for name in cluster.declaration.names if name in survey.nodes]
-    own = [rules for name, rules in present.items() if not survey.nodes[name].is_new]
-    sources = _sources(cluster, own)
-    if not is_on(cluster, survey):
-        return dict.fromkeys(name for name in names if name in present)
-    nodes = {node.name: _senders(cluster, survey, node, own) for node in cluster.nodes}
-    vxlan = data_path_port(cluster, survey, max((rules.vxlan for rules in own), default=0))
-    wanted = {name: Rules(nodes, sources, _ports(cluster, name, vxlan), vxlan) for name in names}
-    return {
-        name: rules
-        for name, rules in wanted.items()
-        if rules != present.get(name) or not survey.nodes[name].network.get("is_restricted")
-    }
+    outdated: dict[str, Rules | None] = {n: None for n in names if n in present}
+    if not any(map(needs_rules, names)):
+        return outdated
+    nodes = {node.name: _senders(cluster, survey, node, known) for node in cluster.nodes}
+    vxlan = data_path_port(cluster, survey, max((rules.vxlan for rules in known), default=0))
+    for name in filter(needs_rules, names):
+        answer = survey.nodes[name]
+        closed = _ports(cluster, name, vxlan) if has_all_ports else {"udp": [vxlan]}
+        # A node whose Docker has not started since the boot has no bridge.
+        name_server = _bridge_address(answer) or own.get(name, Rules()).name_server
+        uplinks = _uplinks(answer, nodes[name]) if name_server else []
+        rules = Rules(nodes, sources, closed, vxlan, _tunnels(answer, vxlan), name_server, uplinks)
+        if rules == present.get(name) and answer.network.get("is_restricted"):
+            del outdated[name]
+        else:
+            outdated[name] = rules
+    return {name: outdated[name] for name in names if name in outdated}
+
+
+def _switch(cluster: Cluster) -> bool | None:
+    """Return ``cluster_restrict_ports``, or None. Raises UsageError if it is not a switch."""
+    value = _variables(cluster).get(SWITCH)
+    if value is None:
+        return None
+    if str(value).lower() not in _SWITCHES:
+        raise UsageError(f"{SWITCH} cannot be {value!r}", hint="set it to true or false")
+    return _SWITCHES[str(value).lower()]
+
+
+def _bridge_address(node: NodeSurvey) -> str:
+    ips = (a.ip for a in addresses_of(node) if a.interface == "docker0" and a.ip.version == 4)
+    return str(next(ips, ""))
+
+
+def _uplinks(node: NodeSurvey, senders: Collection[str]) -> list[str]:
+    """Return the interfaces that lead to other machines.
+
+    A bridge may be a Docker network with a name of its own, so it counts only if the node uses it.
+    """
+    bridges = node.network.get("bridges")
+    names = set()
+    for address in addresses_of(node):
+        is_bridge = isinstance(bridges, list) and address.interface in bridges
+        is_used = address.is_default or str(ip_network(address.ip)) in senders
+        is_valid = re.fullmatch(r"[\w.@-]+", address.interface, re.ASCII)
+        if address.is_external and is_valid and (is_used or not is_bridge):
+            names.add(address.interface)
+    return sorted(names)
+
+
+def _tunnels(node: NodeSurvey, port: int) -> list[int]:
+    with suppress(TypeError, ValueError):
+        rows = node.network.get("tunnels", ())
+        return sorted({int(number) for number, own_port in rows if own_port == port})
+    return []
 
 
 def _variables(cluster: Cluster) -> Mapping[str, Any]:

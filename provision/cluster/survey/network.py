@@ -7,13 +7,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_network
 from typing import Any
 
-from provision import grouping
 from provision.access import ports
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.changes import Change
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.survey.addresses import ServerAddresses, advertised
-from provision.cluster.survey.interfaces import Ip, Network, addresses_of, parse_ip, private_range
+from provision.cluster.survey.interfaces import Ip, Network, addresses_of, parse_ip
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError
 from provision.terminal import clean
@@ -66,23 +65,9 @@ def changes(cluster: Cluster, survey: Survey) -> Iterable[Change]:
 
 
 def warnings(
-    cluster: Cluster, survey: Survey, servers: Sequence[ServerAddresses], *, is_restricted: bool
+    cluster: Cluster, survey: Survey, servers: Sequence[ServerAddresses], is_restricted: bool = True
 ) -> Iterator[str]:
     """Yield what users have to know about the addresses of these servers."""
-
-    def is_exposed(server: ServerAddresses) -> bool:
-        ip, interfaces = parse_ip(server.cluster_address), {a.interface for a in server.addresses}
-        is_public = ip is not None and not ip.is_loopback and not private_range(ip)
-        return len(interfaces) > 1 or is_public
-
-    if not is_restricted and (names := [server.node for server in servers if is_exposed(server)]):
-        subject = grouping.names(names)
-        yield (
-            f"UDP port {data_path_port(cluster, survey)} has no authentication and listens on all "
-            f"addresses of {subject}, so whoever reaches it can send packets into overlay "
-            "networks; close it in your firewall, or set `restrict_ports: true` in provision.yaml "
-            "or `-e cluster_restrict_ports=true`"
-        )
     for server in servers:
         swarm = advertised(cluster, survey.nodes[server.node]).get("the swarm")
         if swarm and swarm != parse_ip(server.cluster_address):

@@ -11,14 +11,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
 from provision.agent.cluster import upgrades
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.node_variables import setting
+from provision.cluster.node_variables import proxy_environment, setting
 from provision.cluster.placement import hold
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.playbooks import TASK_TIMEOUT
@@ -222,10 +221,7 @@ def call_apt(
     operation: Operation, node: Node, function: Callable[..., str | None], *arguments: str
 ) -> str | None:
     """Call a function of the agent's ``upgrades``, with more time than ``view.call`` allows."""
-    environment = {}
-    with suppress(ProvisionError):  # Only playbooks can render a proxy that needs facts.
-        proxies = setting(operation.cluster, node.name, "proxy_environment") or {}
-        environment = {str(name): str(value) for name, value in proxies.items()}
+    environment = proxy_environment(operation.cluster, node.name)
     request = {
         "function": "call",
         "arguments": ["cluster.upgrades", function.__name__, [environment, *arguments]],

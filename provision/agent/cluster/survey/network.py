@@ -18,8 +18,10 @@ RULES = "/etc/provision/ports.nft"
 """The rules that restrict the cluster's ports. The first line has their settings as JSON."""
 
 TABLE = "inet provision_ports"
+NFT = "/usr/sbin/nft"
 
 _ADDRESS_DROP_IN = "/etc/systemd/system/docker.service.d/cluster-address.conf"
+_DOCKER_TUNNEL = re.compile(r"vx-[0-9a-f]{6}-\w{5}")
 _UNSTABLE = 0x01 | 0x08 | 0x20  # IFA_F_TEMPORARY, IFA_F_DADFAILED and IFA_F_DEPRECATED
 
 
@@ -35,7 +37,8 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
         peer. ``swarm``, ``data_path`` and
         ``consul`` are the addresses that these advertise, and ``listen`` is the one to which
         provision has bound them. ``restriction`` is the first line of ``RULES``, or None, and
-        ``is_restricted`` tells whether the kernel has these rules.
+        ``is_restricted`` tells whether the kernel has these rules. ``tunnels`` has the ID and the
+        port of each VXLAN device that is not Docker's.
     """
     daemon = _document("/etc/docker/daemon.json")
     root = info.get("DockerRootDir") or docker_root()
@@ -56,6 +59,9 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
         "docker_package": _package_version() if has_ipv6 and not shutil.which("dockerd") else "",
         "restriction": _search(r"\A# (.*)", RULES) if os.path.exists(RULES) else None,
         "is_restricted": os.path.exists(RULES) and not lacks_rules(RULES, TABLE),
+        "has_nft": os.path.exists(NFT),
+        "bridges": _devices("bridge"),
+        "tunnels": _tunnels(),
     }
 
 
@@ -63,7 +69,7 @@ def lacks_rules(file: str, table: str) -> bool:
     """Return whether a file of nftables exists, but its table is not loaded."""
     if not os.path.exists(file):
         return False
-    command = ["/usr/sbin/nft", "list", "chain", *table.split(), "input"]
+    command = [NFT, "list", "chain", *table.split(), "input"]
     try:
         return subprocess.run(command, capture_output=True, check=False).returncode != 0
     except FileNotFoundError:
@@ -86,6 +92,29 @@ def _addresses() -> List[Dict[str, Any]]:
                 }
             )
     return rows
+
+
+def _devices(kind: str) -> List[str]:
+    names = (
+        sorted(os.listdir(network.SYS_CLASS_NET)) if os.path.isdir(network.SYS_CLASS_NET) else []
+    )
+    return [
+        name
+        for name in names
+        if f"DEVTYPE={kind}" in sources.read_lines(f"{network.SYS_CLASS_NET}/{name}/uevent")
+    ]
+
+
+def _tunnels() -> List[List[int]]:
+    """Return the owner's VXLAN devices. Docker's are here only until it moves them."""
+    tunnels = []
+    for name in _devices("vxlan"):
+        with suppress(OSError, subprocess.SubprocessError):
+            output = subprocess.check_output(["ip", "-details", "link", "show", "dev", name])
+            match = re.search(rb"vxlan id (\d+) .*dstport (\d+)", output)
+            if match and not _DOCKER_TUNNEL.fullmatch(name):
+                tunnels.append([int(match.group(1)), int(match.group(2))])
+    return tunnels
 
 
 def _sources(peers: Iterable[str]) -> Dict[str, str]:

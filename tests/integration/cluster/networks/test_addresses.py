@@ -78,14 +78,14 @@ def is_open(address: str, port: int) -> bool:
     return True
 
 
-def test_plan_prefers_the_private_network_and_warns_of_the_open_port(site: Site) -> None:
+def test_plan_prefers_the_private_network_and_closes_the_overlay_port(site: Site) -> None:
     output = site.cluster.run("plan", *site.destinations, *PACKAGES).stdout
     for server, public in zip(site.lab.servers, site.public, strict=True):
         assert (
             f"{server.name}: cluster traffic uses {server.address} (eth0), because it is in a "
             f"private network that all servers share; other addresses: {public} (eth1)"
         ) in output
-    assert "UDP port 4789 has no authentication" in output
+    assert "restrict UDP 4789 to the nodes" in " ".join(output.split())
 
 
 def test_an_address_that_the_server_lacks_is_refused(site: Site) -> None:
@@ -99,7 +99,6 @@ def test_an_address_that_the_server_lacks_is_refused(site: Site) -> None:
 def test_the_ports_listen_only_in_the_private_network(site: Site) -> None:
     restriction = ("-e", "cluster_restrict_ports=true")
     result = site.cluster.run("up", *site.destinations, *PACKAGES, *restriction)
-    assert "no authentication" not in result.stdout + result.stderr
     assert f"cluster traffic uses {site.lab.servers[0].address}" in result.stdout + result.stderr
     site.cluster.run("bootstrap")
     assert not any(site.cluster.verify().values())

@@ -16,6 +16,7 @@ from tests.unit.cluster.survey.test_addresses import Server, Site
 
 PORTS = {"tcp": [2376, 2377, 7946, 8300, 8301, 8302, 8501], "udp": [4789, 7946, 8301, 8302]}
 RULES = Rules({"a": ["10.0.0.1/32"]}, ["10.8.0.0/24"], PORTS, 4789)
+DEFAULT = Rules({"a": ["10.0.0.1/32"]}, [], {"udp": [4789]}, 4789)
 
 
 def member(rules: Rules = RULES, *, is_loaded: bool = True) -> Server:
@@ -59,7 +60,44 @@ def test_rules_that_were_flushed_are_loaded_again(tmp_path: Path) -> None:
 
 
 def test_rules_of_a_servers_earlier_cluster_do_not_turn_the_restriction_on(tmp_path: Path) -> None:
-    assert changes(Site(tmp_path, replace(member(), stored=None))) == [("a", "remove")]
+    server = member(DEFAULT)
+    assert changes(Site(tmp_path, replace(server, stored=None))) == []
+    assert changes(Site(tmp_path, replace(member(), stored=None))) == [("a", "update")]
+
+
+def test_servers_close_only_the_overlay_port_by_default(tmp_path: Path) -> None:
+    site = Site(tmp_path, Server("eth0=10.0.0.1/24", stored=("10.0.0.1", "")))
+    assert changes(site) == [("a", "restrict")]
+    assert changes(site, cluster_restrict_ports=False) == []
+    site = Site(tmp_path, member(DEFAULT))
+    assert changes(site) == []
+    assert changes(site, cluster_restrict_ports=True) == [("a", "update")]
+    assert changes(site, cluster_restrict_ports=False) == [("a", "remove")]
+
+
+def test_the_owners_tunnels_and_named_docker_networks_are_left_alone(tmp_path: Path) -> None:
+    rules = replace(DEFAULT, tunnels=[42], name_server="172.17.0.1", uplinks=["eth2", "vmbr0"])
+    server = member(rules)
+    server.interfaces = "vmbr0=10.0.0.1/24 eth2=10.2.0.1/24 docker0=172.17.0.1/16 shop=10.9.0.1/24"
+    devices = {"bridges": ["vmbr0", "docker0", "shop"], "tunnels": [[42, 4789], [7, 8472]]}
+    server.network = {**server.network, **devices}
+    assert changes(Site(tmp_path, server)) == []
+    lines = [line.strip() for line in rules.text().splitlines()]
+    tunnel = lines.index("udp dport 4789 @th,96,24 { 42 } accept")
+    assert tunnel < lines.index("udp dport { 4789 } counter drop")
+    assert 'iifname { "eth2", "vmbr0" } ip daddr 172.17.0.1 udp dport 53 drop' in lines
+
+
+def test_only_replies_published_ports_and_allowed_networks_enter_dockers_bridges() -> None:
+    chain = RULES.text().partition("hook forward priority -5; policy accept;")[2]
+    assert [line.strip() for line in chain.splitlines()[1:-2]] == [
+        'oifname != { "docker0", "docker_gwbridge" } accept',
+        'iifname { "docker0", "docker_gwbridge" } accept',
+        "ct state established,related accept",
+        "ct status dnat accept",
+        "ip saddr { 10.8.0.0/24 } accept",
+        "meta nfproto ipv4 counter drop",
+    ]
 
 
 def test_the_port_of_ssh_is_never_restricted(tmp_path: Path) -> None:

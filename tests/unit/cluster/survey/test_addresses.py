@@ -159,7 +159,7 @@ def test_an_adopted_consul_decides_if_the_swarm_has_another_address(tmp_path: Pa
     survey = site.survey = Survey({"a": replace(site.survey.nodes["a"], consul=consul)})
     chosen = site.assign()
     assert chosen[0].cluster_address == "10.1.0.1"
-    (warning,) = network.warnings(site.cluster, survey, chosen, is_restricted=True)
+    (warning,) = network.warnings(site.cluster, survey, chosen)
     assert "keeps the address 10.0.0.1" in warning
 
 
@@ -268,22 +268,6 @@ def test_a_bridge_that_would_hide_a_node_is_refused_until_docker_has_other_pools
     pools = [{"base": "172.30.128.0/17", "size": 24}]
     site.cluster.use_settings(None, {"docker_daemon_options": {"default-address-pools": pools}})
     assert site.assign()
-
-
-@pytest.mark.parametrize(
-    ("interfaces", "warns"),
-    [
-        ("eth0=10.0.0.N/24 docker0=172.17.0.1/16", False),
-        ("eth0=10.0.0.N/24 eth1=10.1.0.N/24", True),
-        ("eth0=198.18.0.N/24", True),
-    ],
-)
-def test_users_learn_when_others_may_reach_the_overlay_port(
-    tmp_path: Path, interfaces: str, warns: bool
-) -> None:
-    site = Site(tmp_path, *pair(interfaces))
-    warnings = network.warnings(site.cluster, site.survey, site.assign(), is_restricted=False)
-    assert any("4789 has no authentication" in line for line in warnings) == warns
 
 
 def test_text_from_a_node_never_becomes_an_address(tmp_path: Path) -> None:
