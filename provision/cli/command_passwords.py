@@ -65,6 +65,11 @@ class CommandPasswords(Passwords):
                 secrets[f"{name}-{len(secrets) + 1}" if name in secrets else name] = secret
             self.vault = Vault(secrets)
 
+    def allows_unknown_keys(self) -> bool:
+        """Return whether the command has --yes, which trusts unknown host keys in advance."""
+        ctx = click.get_current_context(silent=True)
+        return ctx is not None and bool(ctx.params.get("yes") or getattr(ctx.obj, "yes", False))
+
     def for_login(self, inventory: str) -> str | None:
         return self.password or self._configured_password(inventory, "connection", "ask_pass")
 

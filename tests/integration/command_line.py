@@ -32,8 +32,7 @@ def provision(
     environment = {**os.environ, "NO_COLOR": "1", **(env or {})}
     command = with_software(arguments, folder / ".provision")
     result = forked.run(command, cwd=folder, env=environment, timeout=timeout)
-    needs_yes = result.returncode == 2 and "use --yes to confirm it" in result.stderr
-    if adopts and needs_yes and "will be adopted: existing server" in result.stdout:
+    if adopts and _needs_yes_to_adopt(result):
         result = forked.run([*command, "--yes"], cwd=folder, env=environment, timeout=timeout)
     if expect is not None:
         assert result.returncode == expect, (
@@ -41,6 +40,13 @@ def provision(
             f"{result.stdout[-6000:]}\n{result.stderr[-3000:]}"
         )
     return result
+
+
+def _needs_yes_to_adopt(result: subprocess.CompletedProcess[str]) -> bool:
+    error = " ".join(result.stderr.split())
+    has_listed_servers = "will be adopted: existing server" in result.stdout
+    is_unconfirmed = has_listed_servers and "use --yes to confirm it" in error
+    return is_unconfirmed or "no password was sent, because the host key" in error
 
 
 def changes(output: str) -> int:

@@ -33,12 +33,18 @@ class Passwords:
         become_password: the password for sudo or su.
         vault: decrypts the encrypted parts of inventories.
         variables: the variables of ``-e``.
+        for_unknown_keys: a new server may get passwords although its host key is unknown.
     """
 
     password: str | None = None
     become_password: str | None = None
     vault: Vault | None = None
     variables: Mapping[str, Any] = field(default_factory=dict)
+    for_unknown_keys: bool = field(default=False, kw_only=True)
+
+    def allows_unknown_keys(self) -> bool:
+        """Return ``for_unknown_keys``. The command line answers only in the command's thread."""
+        return self.for_unknown_keys
 
     def for_login(self, inventory: str) -> str | None:
         return self.password

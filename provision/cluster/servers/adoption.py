@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from provision.cluster.cluster import Cluster, NoSuchCluster
 from provision.cluster.connections.each_machine import on_each_machine
+from provision.cluster.inventories import passwords
 from provision.cluster.model.declaration import DeclaredNode
-from provision.cluster.servers.new_servers import NewServers
+from provision.cluster.servers.new_servers import NewServers, password_refusal
 from provision.errors import DataError, ProvisionError, UsageError
 from provision.machines.driver import ClusterSpec, Endpoint, Progress
 from provision.machines.server_options import route, ssh_of
-from provision.machines.ssh_login import place
+from provision.machines.ssh_login import UserSsh, place
 from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
 
@@ -80,6 +82,12 @@ def _renamed_error(cluster: Cluster, member: str, name: str, endpoint: Endpoint)
     )
 
 
+def _gets_password(cluster: Cluster, name: str, endpoint: Endpoint) -> bool:
+    """Return whether the survey of a new server, which precedes the question, sends a password."""
+    preview = replace(cluster, endpoints={**cluster.endpoints, name: endpoint})
+    return bool(preview.target(name).password or preview.become(name).password)
+
+
 def find_new_servers(
     cluster: Cluster, spec: ClusterSpec, progress: Progress
 ) -> tuple[NewServers, dict[str, ProvisionError]]:
@@ -93,12 +101,17 @@ def find_new_servers(
     specs = {node.name: node.spec() for node in cluster.declaration.servers}
     new_names = [name for name in specs if name not in cluster.endpoints]
     driver, found = StaticDriver(), {}
+    allows_unknown_keys = passwords.current().allows_unknown_keys()
     if new_names:
         _refuse_renamed(cluster, new_names)
         driver.prepare(spec, list(specs.values()), progress)
 
     def find(name: str) -> None:
-        found[name] = driver.find(spec, specs[name], progress)
+        server = driver.find(spec, specs[name], progress)
+        endpoint, is_trusted = server.endpoint, allows_unknown_keys or not server.has_unknown_key
+        if not is_trusted and _gets_password(cluster, name, endpoint):
+            raise password_refusal(UserSsh.of(name, endpoint), endpoint.host_keys[0])
+        found[name] = server
 
     failures = on_each_machine(new_names, find)
     new = NewServers({name: found[name] for name in new_names if name in found})

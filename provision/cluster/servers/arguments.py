@@ -21,6 +21,7 @@ from provision.cluster.model.declaration import (
     refuse_too_many_nodes,
 )
 from provision.cluster.servers import from_inventory, requirements
+from provision.cluster.servers.new_servers import password_refusal
 from provision.errors import MachineError, UsageError, did_you_mean
 from provision.machines import host_keys
 from provision.machines.destination import Destination
@@ -73,8 +74,12 @@ def read_servers(
 
     pinned = _pinned(store) if store and any(isinstance(p, Destination) for p in parsed) else None
 
+    allows_unknown_keys = passwords.current().allows_unknown_keys()
+
     def read(text: str, entry: list[_Server] | Destination) -> list[_Server]:
-        return [_visit(text, entry, pinned)] if isinstance(entry, Destination) else entry
+        if isinstance(entry, Destination):
+            return [_visit(text, entry, pinned, allows_unknown_keys=allows_unknown_keys)]
+        return entry
 
     # sshd drops some connections if more than ten are logging in, and they may share a bastion.
     with ThreadPool(max_workers=8) as pool:
@@ -196,7 +201,13 @@ def _pinned(store: ClusterStore) -> Mapping[str, Endpoint]:
         return {}
 
 
-def _visit(text: str, server: Destination, pinned: Mapping[str, Endpoint] | None) -> _Server:
+def _visit(
+    text: str,
+    server: Destination,
+    pinned: Mapping[str, Endpoint] | None,
+    *,
+    allows_unknown_keys: bool,
+) -> _Server:
     """Log in to a server with the user's ssh, and name it after its host name."""
     ssh = UserSsh(server.host, server)
     if not is_installed():
@@ -216,9 +227,13 @@ def _visit(text: str, server: Destination, pinned: Mapping[str, Endpoint] | None
         assert attempt is not None
         if attempt.is_logged_in:
             return attempt.process
-        if password := _login_password():
-            return _run_with_password(ssh, contacts[-1].key, password, command)
-        raise ssh.no_login(attempt)
+        password = _login_password()
+        if not password:
+            raise ssh.no_login(attempt)
+        is_trusted = contacts[-1].is_known or contacts[-1].key in keys or allows_unknown_keys
+        if not is_trusted:
+            raise password_refusal(ssh, contacts[-1].key)
+        return _run_with_password(ssh, contacts[-1].key, password, command)
 
     host, user = str(server._replace(user=None)), endpoint.user
     name = requirements.describe(run, host, user, has_password=passwords.has_become_password())

@@ -10,7 +10,7 @@ from provision.errors import MachineError
 from provision.machines.driver import Endpoint, MachineSpec
 from provision.machines.server_options import FoundServer
 from provision.machines.ssh_greeting import fingerprint
-from provision.machines.ssh_login import place
+from provision.machines.ssh_login import UserSsh, place
 from provision.terminal import clean
 
 
@@ -79,6 +79,18 @@ class ShownServers:
             )
 
 
+def password_refusal(ssh: UserSsh, key: str) -> MachineError:
+    """Return the error for a server that would get a password before anybody trusts its key."""
+    return MachineError(
+        f"no password was sent, because the host key {_described(key)} is not in your known_hosts",
+        host=ssh.name,
+        hint=f"compare it with the server's own, then accept it with `{ssh}`, or add --yes",
+    )
+
+
 def _key_of(server: FoundServer) -> str:
-    key = server.endpoint.host_keys[0]
-    return f"{key.split()[0]} {fingerprint(key)}"
+    return _described(server.endpoint.host_keys[0])
+
+
+def _described(key: str) -> str:
+    return f"{key.partition(' ')[0]} {fingerprint(key)}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from provision.cluster.up import up
 from provision.errors import UsageError
 from provision.machines import host_keys, ssh_files
 from provision.machines.ssh_greeting import fingerprint
+from provision.machines.ssh_login import Attempt
 from tests.simulator.driver import Driver
 from tests.simulator.machines import Machine
 
@@ -113,3 +115,24 @@ def test_a_program_has_to_approve_an_adoption(site):
     up(site.store.root, "lab", request, driver=None, approve=plans.append)
     assert [plan.nodes("adopt")[0] for plan in plans] == ["lab-db"]
     assert site.adopted
+
+
+@pytest.mark.parametrize("variable", ["ansible_password", "ansible_become_password"])
+@pytest.mark.parametrize("command", ["plan", "up"])
+def test_only_a_trusted_server_gets_a_password(site, command, variable):
+    text = Path("hosts.ini").read_text().replace("=root", f"=ops {variable}=secret")
+    Path("hosts.ini").write_text(text)
+    code, output = site.attempt(f"{command} hosts.ini")
+    assert code and "no password was sent" in output
+    assert not site.seen("^lab-db")
+    site.contact = host_keys.Contact(site.contact.key, is_known=True)
+    assert "no password was sent" not in site.attempt(f"{command} hosts.ini")[1]
+    site.contact = host_keys.Contact(site.contact.key, is_known=False)
+    site.run(f"{command} hosts.ini --yes")
+    assert site.seen("^lab-db")
+
+
+def test_a_destination_with_an_unknown_key_gets_no_login_password(site):
+    refused_login = Attempt(subprocess.CompletedProcess([], 255, "", ""), "")
+    site.contact = host_keys.Contact(site.contact.key, False, refused_login)
+    assert "no password was sent" in site.run("up ops@127.0.0.1 -e ansible_password=secret", 1)
