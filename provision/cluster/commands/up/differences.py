@@ -50,8 +50,7 @@ def with_differences(
     if install:
         changes += port_restriction.changes(preview, survey)
         selected = [server for server in plan.addresses if server.reason]
-        is_restricted = port_restriction.is_on(preview, survey)
-        exposures += network.warnings(preview, survey, selected, is_restricted=is_restricted)
+        exposures += network.warnings(preview, survey, selected)
     ignored = [*inventory_warnings.warnings(preview, request), *_ignored_sizes(preview, request)]
     without_changes = replace(plan, changes=[], warnings=[*ignored, *exposures])
     return with_changes(without_changes, changes, survey)

@@ -18,7 +18,7 @@ from provision.runner.actions.validate_argument_spec import find_errors, is_tole
 
 _ROLES = ("docker", "consul", "swarm")
 
-_SET_BY_UP = ("docker_restart", "docker_warn_of_fallback")
+_SET_BY_UP = ("docker_restart",)
 """`up` gives the role its own values, so a project can use these names for anything else."""
 
 _FORMATS = {

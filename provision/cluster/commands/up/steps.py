@@ -285,7 +285,6 @@ class Install(SetupStep):
             known = baked_software(operation.cluster, self.machines.created)
             versions.prepare(operation.cluster, operation.sessions, known=known)
         variables = {
-            "docker_warn_of_fallback": False,
             versions.REPORTS_FALLBACKS: True,
             **operation.cluster.variables,
         }
@@ -300,6 +299,9 @@ class Install(SetupStep):
         )
         if not self.names:
             replacement.put_back(operation)
+            port_restriction.protect(
+                operation.cluster, operation.sessions, operation.machine_progress
+            )
         warnings = versions.finish(
             operation.cluster, operation.sessions, only=self.names, seen=seen
         )
