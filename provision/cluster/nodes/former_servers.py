@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from provision import whole_file
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
@@ -17,6 +18,7 @@ from provision.cluster.steps.operation import data_directory
 from provision.cluster.survey import owner
 from provision.cluster.survey.effects import of_ended_tasks, volume_effect, volumes_on
 from provision.cluster.survey.model import NodeSurvey, Survey
+from provision.cluster.swarm import autolock
 from provision.machines.driver import Progress
 from provision.notices import Notice
 from provision.transport.session import Sessions
@@ -156,8 +158,10 @@ class Departure:
                     "cluster reclaim` with its address manages it again"
                 ),
             )
+        if in_swarm or failed:
+            _save_unlock_key(cluster, progress)
         for name in names:
-            self._warn_of_lost_keys(self.survey.nodes[name], progress)
+            self._note_consuls_keys(self.survey.nodes[name], progress)
         stuck = {name for name in names if self._warn_of_leftovers(name, progress)}
         return {name for name in names if self.leaving[name] and name not in stuck}
 
@@ -177,17 +181,8 @@ class Departure:
             )
         return bool(parts)
 
-    def _warn_of_lost_keys(self, node: NodeSurvey, progress: Progress) -> None:
-        """Say where to find the keys of a swarm or Consul that outlasts the cluster's secrets."""
-        settings = ((node.swarm.get("Cluster") or {}).get("Spec") or {}).get("EncryptionConfig")
-        if self._stays_in_swarm(node) and (settings or {}).get("AutoLockManagers"):
-            progress(
-                node.name,
-                Notice.warning(
-                    "the swarm has autolock; run `docker swarm unlock-key` on the server and "
-                    "save the key before Docker restarts"
-                ),
-            )
+    def _note_consuls_keys(self, node: NodeSurvey, progress: Progress) -> None:
+        """Say where to find the keys of a Consul that outlasts the cluster's secrets."""
         if self._keeps_consul(node) and node.owner.get("consul"):
             progress(
                 node.name,
@@ -208,6 +203,17 @@ class Departure:
     def _keeps_consul(self, node: NodeSurvey) -> bool:
         has_consul = node.owner.get("consul") or node.consul.get("origin", "none") != "none"
         return bool(has_consul) and "consul" not in self.leaving.get(node.name, ())
+
+
+def _save_unlock_key(cluster: Cluster, progress: Progress) -> None:
+    """Keep the key of a swarm that outlasts the cluster. A restart would lock it for good."""
+    if key := cluster.store.read_secrets().get(autolock.KEY):
+        file = cluster.store.root / f"{cluster.name}.unlock-key"
+        has_other_key = file.exists() and file.read_text(encoding="utf-8") != f"{key}\n"
+        if has_other_key:  # It belongs to an earlier cluster of this name.
+            file = file.with_name(f"{cluster.name}-{cluster.store.ensure_identity()}.unlock-key")
+        whole_file.write(file, f"{key}\n", durable=True)
+        progress("", Notice.note(f"the swarm has autolock; its unlock key is now in {file}"))
 
 
 def commands_to_leave(parts: Collection[str], consul_data: str) -> Iterator[str]:

@@ -172,3 +172,15 @@ def test_restored_machines_get_the_present_grants(form, tmp_path, before, after,
     apply_present_grants(lab.store.root, "lab", saved, CommandOutput())
     assert list(dict.fromkeys(event.split()[1] for event in lab.seen("^play"))) == plays
     assert bool(lab.seen("rotate Consul")) == bool(lab.seen("rotate_worker_token")) == rotates
+
+
+@pytest.mark.parametrize("stays", [True, False])
+def test_down_saves_the_unlock_key_of_a_swarm_that_stays(form, stays):
+    lab = form(driver="static")
+    lab.store.write_secrets({**lab.store.read_secrets(), "swarm_unlock_key": "SWMKEY-1-a"})
+    lab[1].answers = not stays
+    assert "SWMKEY" not in lab.run("down --yes")
+    files = list(lab.store.root.glob("*.unlock-key"))
+    assert [(f.read_text(), f.stat().st_mode & 0o77) for f in files] == [
+        ("SWMKEY-1-a\n", 0)
+    ] * stays
