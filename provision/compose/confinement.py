@@ -30,7 +30,8 @@ _UNCONFINING = {
 }
 _HINTS = {
     "cgroup_parent": "remove it, and set the limits in deploy.resources.limits",
-    "network_mode": "replace it with `networks`; one with `internal: true` has no way out",
+    "network_mode": "replace it with `networks`, and give these `internal: true` if the service "
+    "must not reach the internet directly, such as past a VPN",
     "runtime": "remove it, and make that runtime the default-runtime of the service's nodes",
 }
 _UNCONFINING_OPTION = re.compile(

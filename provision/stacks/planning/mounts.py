@@ -33,6 +33,7 @@ _FILE_NAME = re.compile(
     r"|(.*/)?[A-Z]\w+file"
 )
 _DATA_FILE = re.compile(r".*\.(db|log|rdb|sqlite3?)|(.*/)?acme\.json")
+_SETTINGS_FOLDER = re.compile(r"(/usr/local)?/etc/.*|.*\.d")
 _SQLITE = b"SQLite format 3\0"
 
 
@@ -377,11 +378,12 @@ class Mounts:
 
 
 def _may_be_written(bind: _Bind, path: ProjectPath) -> bool:
-    """Return whether a mount may be data. A single text file and a folder like conf.d are not."""
-    if path.kind == "folder":
-        return not bind.target.endswith(".d")
-    is_database = any(file.content.startswith(_SQLITE) for file in path.files)
-    return is_database or bool(_DATA_FILE.fullmatch(path.relative))
+    """Return whether a mount may be data, unlike a single text file or a folder of settings."""
+    for file in path.files:
+        name = path.relative if path.kind == "file" else file.name
+        if file.content.startswith(_SQLITE) or _DATA_FILE.fullmatch(name):
+            return True
+    return path.kind == "folder" and not _SETTINGS_FOLDER.fullmatch(bind.target)
 
 
 def _join(node_path: str, outer: str, source: str) -> str:

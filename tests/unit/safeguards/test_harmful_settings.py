@@ -249,13 +249,15 @@ def write(name, text="text"):
     Path(name).parent.chmod(0o755)
 
 
-@pytest.mark.parametrize("mount", ["./site:/site", "./site/shop.db:/site"])
+@pytest.mark.parametrize("mount", ["./site:/site", "./rows/shop.db:/site", "./rows:/etc/site"])
 @pytest.mark.parametrize("is_data", [False, True])
 def test_a_writable_mount_that_may_be_data_needs_a_choice(lab, mount, is_data):
-    write("site/shop.db")
+    write("site/page")
+    write("rows/shop.db")
+    target = mount.partition(":")[2]
     web = APP | {"volumes": [mount]}
-    lab.refuse(lab.compose(web=web), "add :ro, or add the label `provision.seed: /site`", 4)
-    choice = {"labels": {"provision.seed": "/site"}} if is_data else {"volumes": [f"{mount}:ro"]}
+    lab.refuse(lab.compose(web=web), f"add :ro, or add the label `provision.seed: {target}`", 4)
+    choice = {"labels": {"provision.seed": target}} if is_data else {"volumes": [f"{mount}:ro"]}
     lab.run(f"{lab.compose(web=web | choice)} --check")
 
 
@@ -263,8 +265,9 @@ def test_settings_and_copies_that_already_run_need_no_ro(lab, earlier_release):
     write("site/page")
     with earlier_release():
         lab.deploy(web=APP | {"volumes": ["./site:/site"]})
-    lab.deploy(web=APP | {"volumes": ["./site:/site", "./site:/conf.d", "./site/page:/page"]})
-    assert sorted(files(lab, "Configs")) == ["/conf.d/page", "/page", "/site/page"]
+    mounts = ["./site:/site", "./site:/conf.d", "./site:/etc/app", "./site/page:/page"]
+    lab.deploy(web=APP | {"volumes": mounts})
+    assert sorted(files(lab, "Configs")) == ["/conf.d/page", "/etc/app/page", "/page", "/site/page"]
 
 
 @pytest.mark.parametrize("has_repository", [False, True])
