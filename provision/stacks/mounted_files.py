@@ -13,6 +13,7 @@ from typing import NoReturn
 from provision.compose.confidential import Confidential
 from provision.compose.long_form import PROJECT_KEY
 from provision.compose.stack import Stack
+from provision.stacks.ignored_files import ignored_by_git
 from provision.stacks.request import ProjectFile, ProjectPath
 from provision.stacks.specs import binds
 
@@ -41,10 +42,13 @@ def _read_path(top: Path, confidential: Confidential) -> ProjectPath:
             path = replace(path, kind="folder", entries=[n for n in names if n not in SKIPPED])
         contents = _read(top)
         private, files = _private(contents, confidential), []
+        ignored = ignored_by_git(contents, Path(confidential.folder))
         for file, content in contents.items():
             name, status = str(file.relative_to(top)), file.stat()
             owner = status.st_uid, status.st_gid
-            files.append(ProjectFile(name, content, status.st_mode, owner, file in private))
+            files.append(
+                ProjectFile(name, content, status.st_mode, owner, file in private, file in ignored)
+            )
     except OSError as error:
         return replace(path, error=str(error.strerror or error))
     return replace(path, files=files)

@@ -13,6 +13,7 @@ import re
 import stat
 from pathlib import PurePosixPath
 
+from provision import grouping
 from provision.agent.docker.stack_parts import VERSION_LABEL
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.stack import Stack
@@ -32,6 +33,7 @@ class SentFiles:
         self._plan = plan
         self._stack = stack
         self._private_targets: set[PurePosixPath] = set()
+        self._ignored_configs: set[str] = set()
 
     def replace_mount(self, spec: Spec, mount: Spec, path: ProjectPath) -> None:
         """Replace a service's mount with the files of a project's path."""
@@ -51,21 +53,40 @@ class SentFiles:
 
     def _add_file(self, spec: Spec, target: PurePosixPath, file: ProjectFile) -> None:
         """Give a service a private file as a secret, and any other one as a config."""
-        if file.is_private:
+        declaration = _declaration(self._stack.name, target, file.content)
+        if self._is_secret(spec["Name"], target, file, declaration["name"]):
             self._private_targets.add(target)
             kind = "Secret"
             declared = self._stack.secrets
         else:
             kind = "Config"
             declared = self._stack.configs
-        declaration = _declaration(self._stack.name, target, file.content)
         if declaration not in declared:
             declared.append(declaration)
         reference = {f"{kind}Name": declaration["name"], "File": _file_settings(target, file)}
         container(spec).setdefault(f"{kind}s", []).append(reference)
 
+    def _is_secret(self, service: str, target: PurePosixPath, file: ProjectFile, name: str) -> bool:
+        """Return whether a file travels as a secret. Git alone replaces no running task."""
+        if file.is_private:
+            return True
+        old = self._plan.snapshot.running.get(service)
+        running = container(old) if old else {}
+        if any(row["SecretName"] == name for row in running.get("Secrets") or ()):
+            return True
+        is_config = any(row["ConfigName"] == name for row in running.get("Configs") or ())
+        if file.is_ignored and is_config:
+            self._ignored_configs.add(str(target))
+        return file.is_ignored and not is_config
+
     def warn_of_exposed_secrets(self) -> None:
-        """Name the configs that hold any version of a file that is now a secret."""
+        """Name the configs that hold any version of a file that is now a secret, or should be."""
+        if self._ignored_configs:
+            self._plan.warn(
+                f"an earlier deployment has stored {grouping.names(sorted(self._ignored_configs))} "
+                "as readable configs, although git ignores these files; change any passwords in "
+                "them, and the new content is sent as secrets"
+            )
         stack = self._stack
         needed = {config["name"] for config in stack.configs}
         exposed = {}  # The file's target, by the config's name.
