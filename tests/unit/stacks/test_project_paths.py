@@ -89,7 +89,11 @@ class Resolved:
     ],
 )
 def test_a_path_of_the_project_leads_to_the_data_that_the_stack_already_has(swarm, path, source):
-    resolved = Resolved(swarm, path)
+    is_new_copy = source == "sent" and not path.is_empty
+    if is_new_copy:
+        with pytest.raises(DataError, match="would get a read-only copy"):
+            Resolved(swarm, path)
+    resolved = Resolved(swarm, path, volumes="./data:/d" + ":ro" * is_new_copy)
     assert (resolved.sources, resolved.seeds) == ({"/d": source}, {})
     assert (f"is {THERE} on its nodes" in resolved.notes) == (source == THERE)
 
@@ -100,7 +104,7 @@ def test_a_path_of_another_checkout_belongs_to_the_mount_that_fits_it_best():
     both = Resolved(swarm, empty(), empty("app/data"), volumes="./data:/d ./app/data:/x")
     assert both.sources == {"/d": FOLDER, "/x": THERE}
     assert Resolved(swarm, files("."), volumes=".:/d").sources == {"/d": THERE}
-    assert Resolved(swarm, files("."), volumes=".:/x").sources == {"/x": "sent"}
+    assert Resolved(swarm, files("."), volumes=".:/x:ro").sources == {"/x": "sent"}
 
 
 def test_an_empty_path_inside_data_is_a_part_of_it_and_one_with_files_is_sent():
@@ -134,18 +138,24 @@ def test_a_seed_gives_new_data_its_first_contents():
 
 def test_a_copy_never_replaces_data_that_has_files():
     swarm = PlainSwarm().run(db("v:/d"))
-    assert Resolved(swarm, files()).files == ["/d/file"]
+    with pytest.raises(DataError, match="could not save anything"):
+        Resolved(swarm, files())
     with pytest.raises(DataError, match="in place of its data in v"):
         Resolved(swarm.put("a", "v"), files())
     assert Resolved(swarm, files(), volumes="./data:/d:ro").notes == ""
-    assert Resolved(PlainSwarm().run(db("v:/d:ro")).put("a", "v"), files()).files == ["/d/file"]
+    with pytest.raises(DataError, match="could not save anything"):
+        Resolved(PlainSwarm().run(db("v:/d:ro")).put("a", "v"), files())
 
 
 def test_a_writable_copy_is_offered_a_seed_unless_it_is_the_code_of_the_project():
-    assert "add :ro, or add the label" in Resolved(PlainSwarm(), files()).notes
-    assert Resolved(PlainSwarm(), files("."), volumes=".:/d").notes.endswith("add :ro")
-    around = Resolved(PlainSwarm(), files(), files("data/in"), volumes="./data:/d ./data/in:/i:ro")
-    assert around.notes.endswith("add :ro")
+    def hint(*paths, **options):
+        with pytest.raises(DataError, match="would get a read-only copy") as refusal:
+            Resolved(PlainSwarm(), *paths, **options)
+        return refusal.value.hint
+
+    assert hint(files()).startswith("add :ro, or add the label")
+    assert hint(files("."), volumes=".:/d") == "add :ro"
+    assert hint(files(), files("data/in"), volumes="./data:/d ./data/in:/i:ro") == "add :ro"
 
 
 @pytest.mark.parametrize(
