@@ -1,11 +1,13 @@
 """Note which disk has a folder of data, and notice when that disk is gone.
 
 A path alone does not identify data. If its disk is not mounted after a boot, the same path leads
-to a folder on the system disk, where a service starts empty or with outdated files.
+to a folder on the system disk, where a service starts empty or with outdated files. Swarm
+starts tasks by itself, so each note also makes Docker's unit require the disk.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import time
@@ -23,6 +25,12 @@ LATER_VERSION = "a later version of provision has written"
 """How the error for a note with a later format begins."""
 
 BY_UUID = "/dev/disk/by-uuid"
+
+DROP_INS = "/usr/local/lib/systemd/system/docker.service.d"
+"""A new file in the folder below /etc would count as a reason to restart Docker."""
+
+DOCKER_RECORD = "/var/lib/provision/docker/record.json"
+"""Exists while the role docker manages the Engine. The role removes the drop-ins with it."""
 
 
 class _Note(NamedTuple):
@@ -55,12 +63,33 @@ def write(notes: str, path: str, mount: str) -> None:
         file.flush()
         os.fsync(file.fileno())
     os.replace(file.name, f"{notes}/{NOTE}")
+    if os.path.exists(DOCKER_RECORD):
+        _require_at_boot(notes, mount)
+
+
+def _drop_in(notes: str) -> str:
+    return f"{DROP_INS}/{NOTE}-{hashlib.sha256(os.fsencode(notes)).hexdigest()[:16]}.conf"
+
+
+def _require_at_boot(notes: str, mount: str) -> None:
+    """Let Docker start only after a mount. systemd ignores one without an entry or a unit."""
+    if not mount.isprintable():  # A unit cannot name it.
+        return
+    quoted = mount.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
+    os.makedirs(DROP_INS, exist_ok=True)
+    with open(f"{_drop_in(notes)}.new", "w", encoding="utf-8") as file:
+        file.write("# Written by provision, because this disk has the data of a service.\n")
+        file.write(f'[Unit]\nRequiresMountsFor="{quoted}"\n')
+        file.flush()
+        os.fsync(file.fileno())
+    os.replace(file.name, _drop_in(notes))
 
 
 def forget(notes: str) -> None:
     _read(notes)  # A note with a later format stays as it is.
-    with suppress(FileNotFoundError):
-        os.remove(f"{notes}/{NOTE}")
+    for path in (_drop_in(notes), f"{notes}/{NOTE}"):
+        with suppress(FileNotFoundError):
+            os.remove(path)
 
 
 def exists(notes: str) -> bool:
