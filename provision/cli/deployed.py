@@ -23,6 +23,11 @@ def _stack_name(ctx: click.Context, parameter: click.Parameter, name: str) -> st
 
 
 _stack_argument = click.argument("name", metavar="STACK", callback=_stack_name)
+accept_losses_option = click.option(
+    "--delete-volumes",
+    is_flag=True,
+    help="Let services go on without files that they have now. Named volumes stay on their nodes.",
+)
 _check_option = click.option(
     "-C", "--check", is_flag=True, help="Show what would change, without changing it."
 )
@@ -70,6 +75,7 @@ def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
 @click.option(
     "--with-registry-auth", is_flag=True, help="Send your registry credentials to the nodes."
 )
+@accept_losses_option
 @_check_option
 @common_options
 @_stack_argument
@@ -84,17 +90,24 @@ def rollback(
     timeout: float,
     check: bool,
     with_registry_auth: bool = False,
+    delete_volumes: bool = False,
 ) -> None:
     """Return a whole stack to a release that has worked.
 
     After a failed deployment, this is the last good release. Otherwise it is the one before. The
     services get its images, settings, configs and secrets, and later services are removed. The data
-    in volumes stays as it is.
+    in volumes stays as it is. A release that mounts other volumes than those with the present files
+    needs --delete-volumes.
     """
     from provision.stacks.commands import roll_back
     from provision.stacks.request import DeployOptions
 
-    options = DeployOptions(check=check, timeout=timeout, with_registry_auth=with_registry_auth)
+    options = DeployOptions(
+        check=check,
+        timeout=timeout,
+        with_registry_auth=with_registry_auth,
+        delete_volumes=delete_volumes,
+    )
     cluster = open_cluster(ctx)
     running = roll_back(
         cluster, name, number, options, _printer(ctx, check), runs_jobs=run_jobs

@@ -110,13 +110,23 @@ def remove_stacks(
 ) -> None:
     """Remove stacks, after one question for all of them."""
     question = f"Remove {', '.join(names)}?"
-    steps = [RemoveStack(name, progress, question=question) for name in names]
+    steps = [
+        RemoveStack(name, progress, consent.delete_volumes, question=question) for name in names
+    ]
     change_services(cluster, steps, consent=consent)
 
 
-def remove_stack(cluster: Cluster, name: str, progress: Progress, *, check: bool = False) -> bool:
+def remove_stack(
+    cluster: Cluster,
+    name: str,
+    progress: Progress,
+    *,
+    check: bool = False,
+    delete_volumes: bool = False,
+) -> bool:
     """Remove a stack, wait until its last task has stopped, and return whether it existed."""
-    request = StackRequest(Stack(name, [], [], [], [], []), DeployOptions(check))
+    options = DeployOptions(check, delete_volumes=delete_volumes)
+    request = StackRequest(Stack(name, [], [], [], [], []), options)
     look, planner = (
         partial(observe, request=request),
         partial(removal.plan_removal, request=request),
@@ -128,6 +138,7 @@ def remove_stack(cluster: Cluster, name: str, progress: Progress, *, check: bool
 class RemoveStack(CheckableStep[Operation]):
     name: str
     progress: Progress
+    delete_volumes: bool = False
 
     def describe(self) -> str:
         return f"remove stack {self.name}"
@@ -138,7 +149,11 @@ class RemoveStack(CheckableStep[Operation]):
     def run(self, operation: Operation, /, *, check: bool = False) -> None:
         cluster = operation.cluster
         if not remove_stack(
-            cluster, self.name, lambda line: self.progress("dry run: " * check + line), check=check
+            cluster,
+            self.name,
+            lambda line: self.progress("dry run: " * check + line),
+            check=check,
+            delete_volumes=self.delete_volumes,
         ):
             self.progress(f"stack {self.name} does not exist")
 

@@ -1,7 +1,7 @@
 """Compare what tasks mount after a command with what their predecessors mounted.
 
 This is the net under the planners, so it imports none of them. It judges by the containers and
-the disks, and takes from a plan only the files that the user was told about.
+the disks, and takes from a plan only the files that the user has given up.
 """
 
 from __future__ import annotations

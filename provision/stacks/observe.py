@@ -8,6 +8,7 @@ import tarfile
 from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from dataclasses import replace
+from datetime import datetime
 from http.client import HTTPException
 from typing import Any
 
@@ -43,7 +44,9 @@ from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import (
     AskFiles,
     AskImage,
+    AskIsEmpty,
     AskIsGone,
+    AskIsUntouched,
     AskLockFiles,
     AskOpenFiles,
     AskProgram,
@@ -95,9 +98,9 @@ def observe(nodes: Nodes, swarm: StackSnapshot, request: StackRequest) -> StackS
     has_new_network = any("body" in n and n["name"] not in existing for n in stack.networks)
     needs_ipvs = any(s.get("EndpointSpec", {}).get("Mode") != "dnsrr" for s in stack.services)
     may_be_stopped = stack.services and any(swarm.health(name).exited for name in swarm.services)
+    snapshot = replace(snapshot, images=images)
     return replace(
         snapshot,
-        images=images,
         copies=_copies(nodes, snapshot, request),
         paths=_paths(nodes, request),
         stopped=services.stopped_services(nodes.view) if may_be_stopped else [],
@@ -171,7 +174,7 @@ def _copies(nodes: Nodes, snapshot: StackSnapshot, request: StackRequest) -> hom
             own.add(homes.volume_source(row["Name"], row["Driver"], row.get("Options")))
     own.discard("")
     has_mounts = bool(own or used) or any(map(mounts, specs)) or nodes.stack in snapshot.usage
-    if not has_mounts:
+    if not (has_mounts or _may_get_image_volumes(snapshot, request)):
         return {}
     recorded = {source for home in layout.records.values() for source in home.data}
     recorded |= {*snapshot.usage.get(nodes.stack, Usage(nodes.stack)).nodes}
@@ -192,6 +195,17 @@ def _copies(nodes: Nodes, snapshot: StackSnapshot, request: StackRequest) -> hom
     unplaced = {s for rows in copies.values() for s in rows if s in wanted - settled}
     measured = homes.find_copies(nodes.view, unplaced, measure=True, options=options)
     return {node: {**rows, **measured.get(node, {})} for node, rows in copies.items()}
+
+
+def _may_get_image_volumes(snapshot: StackSnapshot, request: StackRequest) -> bool:
+    """Return whether a single replica has an image that declares a ``VOLUME``, or is unknown."""
+    for spec in request.stack.services:
+        if homes.replicas(spec) not in (0, 1):
+            continue
+        images = snapshot.images[full_name(image_of(spec))].values()
+        if request.built or not images or any(image.volumes for image in images):
+            return True
+    return False
 
 
 def _paths(nodes: Nodes, request: StackRequest) -> dict[str, set[str]]:
@@ -237,6 +251,11 @@ def answer(nodes: Nodes, questions: Iterable[Question], *, may_pull: bool) -> di
                 return question, _open_files(nodes, question)
             case AskLockFiles():
                 return question, _lock_files(nodes, question)
+            case AskIsEmpty(node, path):
+                copy = _copy(nodes, node, path)
+                return question, copy and copy.is_empty
+            case AskIsUntouched():
+                return question, _is_untouched(nodes, question)
             case AskIsGone(file):
                 return question, file != STDIN and not os.path.lexists(file)
             case AskProgram():
@@ -244,6 +263,21 @@ def answer(nodes: Nodes, questions: Iterable[Question], *, may_pull: bool) -> di
 
     with ThreadPool(8) as pool:
         return dict(pool.map(ask, questions))
+
+
+def _copy(nodes: Nodes, node: str, source: str, *, measure: bool = False) -> homes.Copy | None:
+    """Return what a node has of a volume or path, or None if it does not answer."""
+    view = replace(nodes.view, nodes=[nodes.cluster.node(node)])
+    copies = homes.find_copies(view, [source], measure=measure)
+    return copies[node].get(source, homes.Copy()) if node in copies else None
+
+
+def _is_untouched(nodes: Nodes, question: AskIsUntouched) -> bool | None:
+    row = nodes.engines[question.node].find(f"/containers/{question.container}/json")
+    copy = _copy(nodes, question.node, question.volume, measure=True)
+    if not row or not copy or copy.is_partial:
+        return None
+    return copy.modified < datetime.fromisoformat(row["State"]["StartedAt"]).timestamp()
 
 
 def _open_files(nodes: Nodes, question: AskOpenFiles) -> list[str] | None:

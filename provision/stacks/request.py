@@ -18,6 +18,7 @@ class DeployOptions:
         detach: do not wait for the tasks.
         timeout: seconds to wait for the tasks.
         resolve_image: ``auto``, ``always``, ``changed``, or ``never``.
+        delete_volumes: let services go on without files that they have now.
     """
 
     check: bool = False
@@ -26,6 +27,7 @@ class DeployOptions:
     timeout: float = 300.0
     resolve_image: str = "auto"
     with_registry_auth: bool = False
+    delete_volumes: bool = False
 
 
 @dataclass(frozen=True, slots=True)

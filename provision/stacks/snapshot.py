@@ -115,6 +115,23 @@ class AskLockFiles:
 
 
 @dataclass(frozen=True, slots=True)
+class AskIsEmpty:
+    """Is a path on a node missing or without files? The answer is a bool, or None."""
+
+    node: str
+    path: str
+
+
+@dataclass(frozen=True, slots=True)
+class AskIsUntouched:
+    """Is a volume unchanged since a container has started? The answer is a bool, or None."""
+
+    node: str
+    container: str
+    volume: str
+
+
+@dataclass(frozen=True, slots=True)
 class AskIsGone:
     """Is a Compose file of an earlier deployment missing on this machine? The answer is a bool."""
 
@@ -148,7 +165,17 @@ class Program:
     later_file: str = ""
 
 
-Question = AskRegistry | AskImage | AskFiles | AskOpenFiles | AskLockFiles | AskIsGone | AskProgram
+Question = (
+    AskRegistry
+    | AskImage
+    | AskFiles
+    | AskOpenFiles
+    | AskLockFiles
+    | AskIsEmpty
+    | AskIsUntouched
+    | AskIsGone
+    | AskProgram
+)
 
 
 @dataclass(frozen=True)

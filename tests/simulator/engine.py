@@ -85,7 +85,7 @@ def _answer_locally(machine, method, parts, query, body):
             ]
         case ["containers", name, "json"] if container := machine.containers.get(name):
             return container.describe(name) | {
-                "State": {"Running": container.is_running},
+                "State": {"Running": container.is_running, "StartedAt": "2020-01-01T00:00:00Z"},
                 "Image": image_id(container.build),
             }
         case ["containers", name, "start" | "restart"]:

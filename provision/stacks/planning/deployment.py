@@ -23,7 +23,7 @@ from provision.stacks.planning.review import reviewed
 from provision.stacks.planning.rollout import Rollout
 from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, changes, container, mounts, replaces_tasks
+from provision.stacks.specs import Row, changes, container, image_of, mounts, replaces_tasks
 from provision.stacks.steps import Step
 from provision.stacks.steps.history import Amend, Record, RecordFirst, Select
 from provision.stacks.steps.images import NoteVolumes, unmounted_note
@@ -48,7 +48,7 @@ def plan_deployment(snapshot: StackSnapshot, request: StackRequest) -> StackPlan
 
     without_command = [spec["Name"] for spec in stack.services if not container(spec).get("Args")]
     _choose_images(snapshot, stack, images, without_command)
-    declared = _carried_over(plan, stack)
+    declared = _carried_over(plan, stack, images)
     stack = reviewed(plan, fit(declared, snapshot, plan.warn))
     _pin_images(snapshot, stack, images, without_command)
 
@@ -106,7 +106,7 @@ def _pin_images(
             images.add_command(spec, pulls=True)
 
 
-def _carried_over(plan: StackPlan, stack: Stack) -> Stack:
+def _carried_over(plan: StackPlan, stack: Stack, images: Images) -> Stack:
     """Return the stack with what its running services keep."""
     snapshot = plan.snapshot
     long_running = []
@@ -117,6 +117,9 @@ def _carried_over(plan: StackPlan, stack: Stack) -> Stack:
             plan.warn(f"service {name} {warning}")
         if old:
             volumes.inherit(spec, old)
+        # With another image, the service gets new tasks anyway, and the rollout decides.
+        if old and image_of(spec) == image_of(old) and volumes.unclaimed_volumes(spec, old):
+            volumes.inherit_image_volumes(spec, old, images.details(spec, pulls=False))
         states = {task["Status"]["State"] for task in snapshot.tasks_of(name)}
         if "running" in states and "complete" not in states:
             long_running.append(name)

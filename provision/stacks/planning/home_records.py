@@ -8,6 +8,7 @@ from dataclasses import replace
 from provision.access.homes import Copies, Copy, Home, Spec, data_of, has_home, replicas
 from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
+from provision.notices import Notice
 from provision.stacks.planning.known_data import KnownData, refuse_silent_holders
 from provision.stacks.planning.node_choice import NodeChoice, ServiceData
 from provision.stacks.planning.plan import StackPlan
@@ -197,17 +198,28 @@ class HomeRecords:
         return home
 
     def _check_source(self, service: ServiceData, source: str, node: str) -> None:
-        """Refuse or warn if a source has its files elsewhere than at a service's new home."""
+        """Refuse, or note a loss, if a source has its files elsewhere than at the new home."""
         is_settled_here = any(home.node == node for home in self._known.homes_of([source]))
         if not is_settled_here:
             refuse_silent_holders(self._known, service.spec, source)
         copies = _copies_with_files(source, service.copies)
         self._refuse_data_on_two_nodes(service, source, node, copies)
-        if copies and node not in copies:
-            self._plan.warn(
-                f"service {service.name} does not get the files that {source} has on "
-                f"{', '.join(copies)}"
-            )
+        if not copies or node in copies:
+            return
+        problem = (
+            f"service {service.name} does not get the files that {source} has on "
+            f"{', '.join(copies)}"
+        )
+        record = self._layout.records.get(service.name)
+        is_chosen_by_user = record is not None and not record.data and record.node == node
+        # Services that are constrained to a node each may use one name for their own files.
+        other_homes = [home for home in self._layout.in_use() if source in home.data]
+        taken = {h.node for h in other_homes if h.service != self._known.former_name(service.spec)}
+        belongs_to_others = copies.keys() <= taken.difference(service.permitted)
+        if is_settled_here or is_chosen_by_user or belongs_to_others:
+            self._plan.leave(source, copies, Notice.warning(problem))
+        else:
+            self._plan.lose(source, copies, problem, "to keep them, let it run on that node")
 
     def _refuse_data_on_two_nodes(
         self, service: ServiceData, source: str, node: str, copies: dict[str, Copy]

@@ -1,7 +1,8 @@
 """Finish a rename that `--prune` confirms only after the new service has started beside the old.
 
 A program such as Redis reads its files when it starts, and overwrites them when it stops. The new
-service therefore has to stop before the old one, and to start again after it.
+service therefore has to stop before the old one, and to start again after it. A deployment refuses
+such a second writer, but a stack of 0.8.0 may still have one.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ class LateRename:
 def find_late_renames(
     plan: StackPlan, specs: Mapping[str, Row], leaving: Collection[str]
 ) -> list[LateRename]:
-    """Return the renames that the removal of some services finishes, and warn of their cost.
+    """Return the renames that the removal of some services finishes, and note what that loses.
 
     Raises:
         UsageError: the node of a service that has to restart does not answer.
@@ -47,10 +48,14 @@ def find_late_renames(
                 writers.require_answer(snapshot, old_name, data)
             elif snapshot.last_node(old_name) in snapshot.silent:
                 continue  # A stack can be removed while a node is down.
-            plan.warn(
-                f"service {new_name} stops before {old_name}, so that {', '.join(data)} keeps what "
-                f"{old_name} saves as it stops; that replaces what {new_name} has saved in the "
-                "same files"
+            problem = (
+                f"what {old_name} saves as it stops replaces what service {new_name} has saved "
+                f"in the same files of {', '.join(data)}"
+            )
+            plan.losses[problem] = (
+                f"to keep what {new_name} has, run `provision docker service rm {old_name}`, wait "
+                f"until it has stopped, and run `provision docker service update --force "
+                f"--no-resolve-image {new_name}`"
             )
             renames.append(LateRename(new_name, old_name, data))
     return renames

@@ -1,11 +1,12 @@
-"""Name the files that the tasks of a stack may no longer see after a plan has run.
+"""Find the files that the tasks of a stack may no longer see after a plan has run.
 
-The final look fails for each such file that ``StackPlan.left_behind`` lacks, as
-docs/reference/data-rules.md explains.
+Those that a service still needs are a loss, which ``losses`` refuses. The final look fails for each
+other such file that ``StackPlan.left_behind`` lacks, as docs/reference/data-rules.md explains.
 """
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
@@ -13,13 +14,13 @@ from provision.access import homes
 from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.notices import Notice, Severity
+from provision.stacks.planning.losses import DISPOSE
 from provision.stacks.planning.plan import StackPlan
-from provision.stacks.planning.volumes import kept_volumes
-from provision.stacks.planning.writers import possible_nodes, written
-from provision.stacks.snapshot import Container, StackSnapshot
+from provision.stacks.planning.programs import renewed_targets
+from provision.stacks.planning.volumes import has_only_files_of_image, kept_volumes
+from provision.stacks.planning.writers import has_same_image, possible_nodes, written
+from provision.stacks.snapshot import AskIsEmpty, AskProgram, Container, StackSnapshot
 from provision.stacks.specs import SCRATCH, Row, file_targets, is_disposable, is_within, mounts
-
-_DISPOSE = f"the label `{homes.SETTING}: {homes.DISPOSABLE}`"
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +32,7 @@ class Outcome:
         renamed: the former names of services.
         nodes: where the next tasks of the deployed services can start.
         rescued: the anonymous volumes whose files get a name, each with that name.
+        renewed: the volumes that take the place of those with an earlier image's program.
         restarted: the services that lose some of their present tasks, or get new ones.
     """
 
@@ -38,6 +40,7 @@ class Outcome:
     renamed: Mapping[str, str]
     nodes: Mapping[str, Collection[str]]
     rescued: Mapping[str, str]
+    renewed: Collection[str] = ()
     restarted: Collection[str] = ()
 
     def successor(self, service: str) -> Row | None:
@@ -60,31 +63,43 @@ def _is_part_of_any(snapshot: StackSnapshot, source: str, others: Iterable[str])
     return any(snapshot.contains(other, source) for other in others)
 
 
-def name_unused_data(plan: StackPlan, after: Mapping[str, Row], renamed: Mapping[str, str]) -> None:
-    """Warn of the data that services no longer mount. ``after`` has all of the stack's services."""
-    snapshot = plan.snapshot
-    if not snapshot.running:  # The stack is new, but may be another one under a new name.
-        for spec in after.values():
-            _name_data_of_other_stacks(plan, spec)
-        return
+def name_unused_data(plan: StackPlan, outcome: Outcome, replaced: Collection[str]) -> None:
+    """Name the data that services no longer mount.
 
+    Parameters:
+        replaced: the running services that the files have lost, unless they are known as renamed.
+    """
+    snapshot = plan.snapshot
     still_mounted: set[str] = set()
-    for spec in after.values():
+    for spec in outcome.specs.values():
         still_mounted |= _mounted(spec)
+
+    for name, old in snapshot.running.items():
+        new = outcome.successor(name)
+        if new:
+            _name_displaced_data(plan, outcome, old, new)
+    for name in outcome.nodes:
+        if name in snapshot.running or name in outcome.renamed:
+            continue
+        new = outcome.specs[name]
+        _name_data_of_former_self(plan, new, still_mounted)
+        for other in replaced:
+            _name_data_of_replaced_service(plan, outcome, snapshot.running[other], new)
+        if not snapshot.running:  # The stack is new, but may be another one under a new name.
+            _name_data_of_other_stacks(plan, outcome, new)
+
     # Removing a stack is meant to leave its data.
-    severity = Severity.WARNING if after else Severity.NOTE
+    severity = Severity.WARNING if outcome.specs else Severity.NOTE
     for name, old in snapshot.running.items():
         for source in homes.data_of(old):
             nodes = _possible_holders(snapshot, old, source)
+            nodes = [node for node in nodes if not _is_already_named(plan, node, source)]
             if nodes and not _is_part_of_any(snapshot, source, still_mounted):
                 message = (
                     f"{source} of service {name} stays behind on {', '.join(nodes)}, "
                     "and no service of the stack uses it"
                 )
                 plan.leave(source, nodes, Notice(severity, message))
-        new = after.get(_new_name(name, renamed))
-        if new:
-            _name_displaced_data(plan, old, new, still_mounted)
 
 
 def _possible_holders(snapshot: StackSnapshot, spec: Row, source: str) -> list[str]:
@@ -95,30 +110,86 @@ def _possible_holders(snapshot: StackSnapshot, spec: Row, source: str) -> list[s
     return sorted(possible_nodes(snapshot, spec) - snapshot.copies.keys())
 
 
-def _name_displaced_data(
-    plan: StackPlan, old: Row, new: Row, still_mounted: Collection[str]
-) -> None:
-    """Warn of data that the stack still mounts, but that a service no longer finds at its target.
+def _data_by_target(spec: Row) -> dict[str, str]:
+    """Return the volumes and paths with a service's data, by their targets."""
+    data = homes.data_of(spec)
+    by_target = {}
+    for target, mount in mounts(spec).items():
+        source = posixpath.normpath(homes.real_source(spec, mount))
+        if source in data:
+            by_target[target] = source
+    return by_target
 
-    Either the target gets another source, or a new mount inside it hides some of the files.
+
+def _name_displaced_data(plan: StackPlan, outcome: Outcome, old: Row, new: Row) -> None:
+    """Note the data that a service no longer finds at its target.
+
+    The target gets another source or none, or a new mount inside it hides some of the files.
     """
     snapshot = plan.snapshot
     name = new["Name"]
     new_mounts = mounts(new)
-    for target, old_mount in mounts(old).items():
-        source = homes.real_source(old, old_mount)
-        is_data_in_use = source in homes.data_of(old) and source in still_mounted
-        if not is_data_in_use or not snapshot.holders(source):
+    for target, source in _data_by_target(old).items():
+        nodes = _possible_holders(snapshot, old, source)
+        if not nodes:
             continue
         new_source = homes.real_source(new, new_mounts[target]) if target in new_mounts else ""
         if snapshot.is_same(new_source, source):
-            hidden = sorted(path for path in _added_targets(old, new) if is_within(path, target))
-            if hidden:
-                plan.warn(f"service {name} no longer sees what {source} has at {', '.join(hidden)}")
+            _name_hidden_files(plan, old, new, target, source)
             continue
-        plan.warn(f"service {name} no longer has {source} at {target}")
-        if not _is_part_of_any(snapshot, source, _mounted(new)):
-            plan.left_behind.update((node, source) for node in snapshot.holders(source))
+        if is_disposable(new, target) or _has_outdated_program(plan, outcome, old, new, target):
+            continue
+
+        problem = f"service {name} no longer has {source} on {', '.join(nodes)} at {target}"
+        if target in kept_volumes(old) and target not in new_mounts:
+            plan.lose(source, nodes, problem, f"to keep them, undo the edit, or else {DISPOSE}")
+        else:
+            plan.lose(source, nodes, problem, f"to keep them, mount {source} at {target} again")
+
+
+def _has_outdated_program(
+    plan: StackPlan, outcome: Outcome, old: Row, new: Row, target: str
+) -> bool:
+    """Return whether a kept volume only gives way to the one for another image's program."""
+    if target not in kept_volumes(old) or target not in kept_volumes(new):
+        return False
+    if kept_volumes(new)[target]["Source"] in outcome.renewed:
+        return True
+    if target in (*renewed_targets(old), *renewed_targets(new)):
+        return True
+    # A rollback returns to the volume of its release.
+    for task in plan.snapshot.containers_of(old["Name"]):
+        if task.is_running and target in task.sources:
+            targets = tuple(mount.target for mount in task.mounts)
+            program = plan.ask(AskProgram(task.node, task.id, task.sources[target], targets))
+            return bool(program) and not program.later_file
+    return True  # No task has run with it, or the one that did has failed.
+
+
+def _name_hidden_files(plan: StackPlan, old: Row, new: Row, target: str, source: str) -> None:
+    """Note the files of a source that a new mount inside it hides."""
+    snapshot = plan.snapshot
+    for inner in sorted(_added_targets(old, new)):
+        if not is_within(inner, target):
+            continue
+        is_nearest = not any(
+            is_within(inner, other) and is_within(other, target) and other != target
+            for other in mounts(old)
+        )
+        nodes = []
+        for node in snapshot.holders(source) if is_nearest else ():
+            copy = snapshot.copies[node][source]
+            path = posixpath.join(copy.path, posixpath.relpath(inner, target))
+            if copy.is_local and not plan.ask(AskIsEmpty(node, path)):
+                nodes.append(node)
+        if not nodes:
+            continue
+        problem = f"service {new['Name']} no longer sees what {source} has at {inner}"
+        # A config or a read-only mount is meant to replace what is there.
+        if inner in _data_by_target(new):
+            plan.lose(source, (), problem, f"to keep them, mount nothing at {inner}")
+        else:
+            plan.warn(problem)
 
 
 def _added_targets(old: Row, new: Row) -> set[str]:
@@ -128,7 +199,48 @@ def _added_targets(old: Row, new: Row) -> set[str]:
     return new_targets - old_targets - kept_volumes(new).keys()
 
 
-def _name_data_of_other_stacks(plan: StackPlan, spec: Row) -> None:
+def _empty_data(snapshot: StackSnapshot, spec: Row) -> dict[str, str]:
+    """Return those of ``_data_by_target`` that have files on no node."""
+    data = _data_by_target(spec)
+    return {target: source for target, source in data.items() if not snapshot.holders(source)}
+
+
+def _name_data_of_former_self(plan: StackPlan, spec: Row, still_mounted: Collection[str]) -> None:
+    """Note a loss if a service returns after its removal, with new volumes in place of its data."""
+    snapshot = plan.snapshot
+    home = snapshot.layout.records.get(spec["Name"])
+    if home is None or not set(_empty_data(snapshot, spec).values()).difference(home.data):
+        return
+    for source in home.data:
+        may_have_files = snapshot.has_files(home.node, source) or home.node in snapshot.silent
+        if may_have_files and not _is_part_of_any(snapshot, source, still_mounted):
+            problem = f"service {spec['Name']} starts without its earlier {source} on {home.node}"
+            plan.lose(source, [home.node], problem, f"to keep them, mount {source} again")
+
+
+def _name_data_of_replaced_service(plan: StackPlan, outcome: Outcome, old: Row, new: Row) -> None:
+    """Note a loss if a service and its volume seem to have got new names at once."""
+    snapshot = plan.snapshot
+    if not has_same_image(new, old):
+        return
+    old_data = _data_by_target(old)
+    for target in _empty_data(snapshot, new).keys() & old_data.keys():
+        source = old_data[target]
+        nodes = _possible_holders(snapshot, old, source)
+        heirs = [outcome.specs[name] for name in outcome.nodes]
+        if not nodes or any(_is_part_of_any(snapshot, source, written(spec)) for spec in heirs):
+            continue
+        mount_it = "" if target in kept_volumes(old) else f"mount {source} at {target}, and "
+        plan.lose(
+            source,
+            nodes,
+            f"service {new['Name']} starts without the files that service {old['Name']} has in "
+            f"{source} on {', '.join(nodes)}",
+            f"if this is a rename, {mount_it}add --prune",
+        )
+
+
+def _name_data_of_other_stacks(plan: StackPlan, outcome: Outcome, spec: Row) -> None:
     """Name the data that a new stack's service has under another stack's name."""
     snapshot = plan.snapshot
     suffix = spec["Name"].removeprefix(snapshot.stack)  # For shop_db, this is "_db".
@@ -137,16 +249,37 @@ def _name_data_of_other_stacks(plan: StackPlan, spec: Row) -> None:
         has_suffix = other_stack != service
         if not has_suffix or other_stack == snapshot.stack:
             continue
-        for source in homes.data_of(spec):
+        for target, source in _empty_data(snapshot, spec).items():
             other_source = _source_in_other_stack(source, snapshot.stack, other_stack)
-            has_files_there = other_source in home.data and bool(snapshot.holders(other_source))
-            if has_files_there and not snapshot.holders(source):
-                plan.say(
-                    Notice.note(
-                        f"service {spec['Name']} starts with an empty {source}; the data of "
-                        f"{service} stays in {other_source} on {home.node}"
-                    )
+            if other_source not in home.data or not snapshot.holders(other_source):
+                continue
+            problem = (
+                f"service {spec['Name']} starts with an empty {source}, and the data of {service} "
+                f"stays in {other_source} on {home.node}"
+            )
+            if _is_former_name(snapshot, outcome, other_stack):
+                remedy = (
+                    f"to keep them, deploy it as {other_stack}, or mount {other_source} at {target}"
                 )
+                plan.lose(other_source, [home.node], problem, remedy)
+            else:
+                plan.say(Notice.note(problem))
+
+
+def _is_former_name(snapshot: StackSnapshot, outcome: Outcome, other_stack: str) -> bool:
+    """Return whether another stack has ended, and this one has all its services with data.
+
+    One that still runs is a further instance of the same files, such as a staging site.
+    """
+    prefix = f"{other_stack}_"
+    for name, spec in snapshot.layout.specs.items():
+        if name.startswith(prefix) and homes.replicas(spec) != 0:
+            return False
+    for name, home in snapshot.layout.records.items():
+        has_files = name.startswith(prefix) and any(map(snapshot.holders, home.data))
+        if has_files and f"{snapshot.stack}_{name.removeprefix(prefix)}" not in outcome.specs:
+            return False
+    return True
 
 
 def _source_in_other_stack(source: str, stack: str, other_stack: str) -> str:
@@ -157,15 +290,16 @@ def _source_in_other_stack(source: str, stack: str, other_stack: str) -> str:
 
 
 def name_unseen_files(plan: StackPlan, outcome: Outcome) -> None:
-    """Warn of the files that a container has now, and that its successor may not get."""
+    """Note the files that a container has now, and that its successor may not get."""
     for name in plan.snapshot.running:
         _name_unseen_files_of(plan, outcome, name)
     for name in outcome.nodes:
-        _name_silent_holders(plan, outcome.specs[name])
+        _name_silent_holders(plan, outcome, outcome.specs[name])
+        _name_distant_files(plan, outcome, outcome.specs[name])
 
 
 def _name_unseen_files_of(plan: StackPlan, outcome: Outcome, service: str) -> None:
-    """Warn of the files in a service's containers that may get out of sight, once per source."""
+    """Note the files in a service's containers that may get out of sight, once per source."""
     snapshot = plan.snapshot
     old_mounts = mounts(snapshot.running[service])
     nodes_by_source: dict[str, set[str]] = {}
@@ -185,14 +319,16 @@ def _name_unseen_files_of(plan: StackPlan, outcome: Outcome, service: str) -> No
 
             is_named_in_spec = bool(old_mounts.get(target, {}).get("Source"))
             if source in outcome.rescued:
-                warning = _left_files_warning(service, outcome.rescued[source], [node], outcome)
-                plan.leave(source, [node], warning)
-            elif ANONYMOUS.fullmatch(source) and not is_named_in_spec:
-                plan.leave(source, [node], _lost_files_warning(service, target, outcome))
-            else:
+                plan.leave(source, [node])
+                nodes_by_source.setdefault(outcome.rescued[source], set()).add(node)
+            elif is_named_in_spec or not ANONYMOUS.fullmatch(source):
                 nodes_by_source.setdefault(source, set()).add(node)
+            elif has_only_files_of_image(plan, container, target):
+                plan.leave(source, [node])
+            else:
+                _name_anonymous_files(plan, outcome, container, target)
     for source, nodes in nodes_by_source.items():
-        plan.leave(source, nodes, _left_files_warning(service, source, sorted(nodes), outcome))
+        _name_left_files(plan, outcome, service, source, sorted(nodes))
 
 
 def _has_files_that_matter(
@@ -281,59 +417,141 @@ def _will_see(snapshot: StackSnapshot, outcome: Outcome, spec: Row, node: str, s
     is_global = homes.replicas(spec) is None and "ReplicatedJob" not in spec["Mode"]
     if is_global:
         return node in next_nodes
-    return next_nodes == [node]  # If Swarm has a choice, it may take another node.
+    return node in _certain_nodes(spec, next_nodes)
 
 
-def _lost_files_warning(service: str, target: str, outcome: Outcome) -> str:
-    """Return the warning for an anonymous volume that Swarm deletes with its task."""
-    warning = Notice.warning(
-        f"the files that service {service} has in {target} are lost with its present "
-        "tasks, because that is an anonymous volume"
+def _certain_nodes(spec: Row, nodes: Collection[str]) -> Collection[str]:
+    """Return the nodes that get a task of a replicated service which can run on these."""
+    if len(nodes) == 1:
+        return nodes
+    # Swarm gives each new task the node with the fewest, which is the one that a task has left.
+    stops_first = (spec.get("UpdateConfig") or {}).get("Order") != "start-first"
+    has_preferences = bool((spec["TaskTemplate"].get("Placement") or {}).get("Preferences"))
+    fills_all_nodes = (homes.replicas(spec) or 0) >= len(nodes)
+    return nodes if fills_all_nodes and stops_first and not has_preferences else ()
+
+
+def _name_anonymous_files(
+    plan: StackPlan, outcome: Outcome, container: Container, target: str
+) -> None:
+    """Note the loss of an anonymous volume that Swarm deletes with its task."""
+    service, source = container.service, container.sources[target]
+    problem = (
+        f"the files that service {service} has in {target} are lost with its present tasks, "
+        "because that is an anonymous volume"
     )
     new = outcome.successor(service)
-    if new and not mounts(new).get(target, {}).get("Source"):
-        warning += f"; if they are data, mount a named volume there, or else add {_DISPOSE}"
-    return warning
+    if new and new["Name"] not in plan.diff:  # Swarm ends that task, whatever this plan does.
+        plan.leave(source, [container.node], Notice.warning(problem))
+        return
+    remedy = ""
+    if new and homes.replicas(plan.snapshot.running[service]) == 1:
+        remedy = f"if they are data, mount a named volume at {target}, or else {DISPOSE}"
+    elif new:
+        remedy = f"if they are no data, {DISPOSE}"
+    plan.lose(source, [container.node], problem, remedy)
 
 
-def _left_files_warning(service: str, source: str, nodes: list[str], outcome: Outcome) -> str:
-    """Return the warning for files that stay on their nodes, where no task may see them."""
+def _name_left_files(
+    plan: StackPlan, outcome: Outcome, service: str, source: str, nodes: list[str]
+) -> None:
+    """Note the files that stay on their nodes, where no task may see them."""
     files = f"the files that {source} has on {', '.join(nodes)}"
     new = outcome.successor(service)
     if new is None:
-        return Notice.warning(f"{files} stay behind, because service {service} is removed")
-    next_nodes = outcome.nodes.get(new["Name"], nodes)
-    if set(nodes).isdisjoint(next_nodes):
-        return Notice.warning(
-            f"service {new['Name']} starts without {files}, because it may no longer run "
-            "there; they stay behind, and come back with its earlier constraints"
-        )
-    return Notice.warning(
-        f"the next tasks of service {new['Name']} may start without {files}, because it "
-        f"has no home there; constrain it to its nodes, or add {_DISPOSE}"
+        text = f"{files} stay behind, because service {service} is removed"
+        plan.leave(source, nodes, Notice.warning(text))
+        return
+    name = new["Name"]
+    if homes.replicas(new) == 0:  # ``_name_distant_files`` decides when it starts again.
+        plan.leave(source, nodes)
+        return
+
+    if not _is_part_of_any(plan.snapshot, source, _mounted(new)):
+        problem = f"service {name} no longer has {files}"
+        remedy = f"to keep them, mount {source} again"
+    elif set(nodes).isdisjoint(outcome.nodes.get(name, nodes)):
+        problem = f"service {name} starts without {files}, because it may no longer run there"
+        remedy = "to keep them, undo the edit"
+    else:
+        problem, remedy = _may_start_elsewhere(name, files)
+    # Without a change, Swarm ends those tasks whatever this plan does.
+    if name in plan.diff and not _has_chosen_copy(plan.snapshot, outcome, new, source, nodes):
+        plan.lose(source, nodes, problem, remedy)
+    else:
+        plan.leave(source, nodes, Notice.warning(problem))
+
+
+def _has_chosen_copy(
+    snapshot: StackSnapshot, outcome: Outcome, spec: Row, source: str, others: Collection[str]
+) -> bool:
+    """Return whether the user has chosen a service's home, or it has the other nodes' files."""
+    name = spec["Name"]
+    if not homes.has_home(spec) or source not in homes.data_of(spec):
+        return False
+    (home_node,) = outcome.nodes[name]
+    record = snapshot.layout.records.get(name)
+    if record and not record.data and record.node == home_node:
+        return True
+    copies = [snapshot.copies.get(node, {}).get(source) for node in (home_node, *others)]
+    digests = {copy.digest if copy else "" for copy in copies}
+    return len(digests) == 1 and "" not in digests
+
+
+def _may_start_elsewhere(service: str, files: str) -> tuple[str, str]:
+    """Return the problem of a service whose nodes Swarm chooses, and its remedy."""
+    problem = (
+        f"the next tasks of service {service} may start without {files}, because it has no home "
+        "there"
     )
+    return problem, f"constrain it to its nodes, or {DISPOSE}"
 
 
-def _name_silent_holders(plan: StackPlan, spec: Row) -> None:
-    """Warn if a service begins to use data that only a node that does not answer may have."""
+def _name_distant_files(plan: StackPlan, outcome: Outcome, spec: Row) -> None:
+    """Note a loss if replicas without a home start anew, and may all miss a node with files."""
+    snapshot = plan.snapshot
+    name = spec["Name"]
+    has_replicas_without_home = (homes.replicas(spec) or 0) > 1 and not homes.has_home(spec)
+    if name not in plan.diff or not has_replicas_without_home:
+        return
+    old = snapshot.running.get(outcome.renamed.get(name, name))
+    if old and homes.replicas(old) != 0:
+        return
+    certain_nodes = _certain_nodes(spec, outcome.nodes[name])
+    for source in sorted(homes.data_of(spec).keys() - _sources_in_use(snapshot)):
+        in_use = {
+            c.node for c in snapshot.containers if c.is_running and source in c.sources.values()
+        }
+        nodes = sorted({*snapshot.holders(source)} - {*certain_nodes} - in_use)
+        if nodes:
+            files = f"the files that {source} has on {', '.join(nodes)}"
+            plan.lose(source, nodes, *_may_start_elsewhere(name, files))
+
+
+def _name_silent_holders(plan: StackPlan, outcome: Outcome, spec: Row) -> None:
+    """Note a loss if a service begins to use data that only a silent node may have."""
     snapshot = plan.snapshot
     name = spec["Name"]
     if name not in plan.diff:  # The plan does not change this service.
         return
-    waits_for_home = homes.has_home(spec) and snapshot.last_node(name) in snapshot.silent
-    if waits_for_home:
+    last_node = snapshot.last_node(name)
+    stays = homes.has_home(spec) or list(outcome.nodes[name]) == [last_node]
+    if stays and last_node in snapshot.silent:  # It waits for that node.
         return
+    record = snapshot.layout.records.get(name)
+    returns_to_home = homes.has_home(spec) and record and record.node in outcome.nodes[name]
     for source in homes.data_of(spec).keys() - _sources_in_use(snapshot):
         nodes = snapshot.silent_holders_for(spec, source)
-        if nodes:
-            plan.leave(
-                source,
-                nodes,
-                Notice.warning(
-                    f"tasks of service {name} on other nodes do not see the files that "
-                    f"{source} has on {', '.join(nodes)}, which does not answer"
-                ),
-            )
+        if not nodes:
+            continue
+        problem = (
+            f"tasks of service {name} on other nodes do not see the files that {source} has on "
+            f"{', '.join(nodes)}, which does not answer"
+        )
+        if not returns_to_home:
+            plan.lose(source, nodes, problem, "run `provision status` to repair that node")
+        elif set(nodes).isdisjoint(outcome.nodes[name]):
+            plan.leave(source, nodes, Notice.warning(problem))
 
 
 def _sources_in_use(snapshot: StackSnapshot) -> set[str]:

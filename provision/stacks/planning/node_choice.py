@@ -20,8 +20,9 @@ from provision.access.homes import (
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.placement.rules import candidates
 from provision.errors import UsageError
-from provision.stacks.planning.known_data import KnownData
+from provision.stacks.planning.known_data import KnownData, other_homes_to_follow
 from provision.stacks.planning.plan import StackPlan
+from provision.stacks.planning.volumes import has_only_kept_volumes
 from provision.stacks.specs import is_within, overlapping
 from provision.terminal import clean
 
@@ -260,6 +261,10 @@ class NodeChoice:
         planned_homes = self._known.planned_homes.values()
         mounted = {*service.sources, *read_only(service.spec)}
         sharing = [home.node for home in planned_homes if mounted.intersection(home.data)]
+        if has_only_kept_volumes(service.spec):
+            deployed = {service.name, *self._known.planned_homes}
+            homes = other_homes_to_follow(self._known, service.spec, deployed)
+            sharing += [home.node for home in homes]
 
         planned_nodes = [home.node for home in planned_homes]
         available = candidates(

@@ -12,8 +12,6 @@ from copy import deepcopy
 from typing import Any
 
 from provision.access.homes import (
-    DISPOSABLE,
-    SETTING,
     Copies,
     Copy,
     Home,
@@ -22,7 +20,9 @@ from provision.access.homes import (
     constraints,
     data_of,
     has_home,
+    is_disposable,
     read_only,
+    real_source,
     replicas,
 )
 from provision.agent.cluster.data import STACK_FOLDERS
@@ -33,14 +33,13 @@ from provision.stacks.planning import home_rules
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.home_records import HomeRecords
 from provision.stacks.planning.known_data import KnownData, other_homes_to_follow
+from provision.stacks.planning.losses import DISPOSE, SHARE
 from provision.stacks.planning.node_choice import NodeChoice
 from provision.stacks.planning.plan import StackPlan
-from provision.stacks.planning.writers import written
-from provision.stacks.specs import binds, changes, container, is_within, overlapping
+from provision.stacks.planning.volumes import has_only_kept_volumes
+from provision.stacks.planning.writers import shares, written
+from provision.stacks.specs import binds, changes, container, is_within, mounts, overlapping
 from provision.stacks.steps.data import CreateFolder
-
-_STOP_LIMIT = 60 * 10**9
-"""Nanoseconds after which Swarm starts a new task, even if the old one has not stopped."""
 
 
 class Placement:
@@ -85,61 +84,98 @@ class Placement:
         for spec in sorted(specs.values(), key=self._order_of_choice):
             self._give_home(spec)
         deployed = {*specs, *self._known.renamed.values()}
-        return {name: self._constrain(spec, deployed) for name, spec in specs.items()}
+        placed = {name: self._constrain(spec, deployed) for name, spec in specs.items()}
+        for spec in placed.values():
+            self._check_writing_replicas(spec)
+        return placed
 
-    def _order_of_choice(self, spec: Spec) -> tuple[bool, bool, int]:
+    def _order_of_choice(self, spec: Spec) -> tuple[bool, bool, bool, int]:
         """Return a key that sorts the service with the fewest choices first.
 
         Services that share new data follow the first of them to its node.
         """
         has_no_record = self._known.former_name(spec) not in self._layout.records
         can_do_without_home = not home_rules.needs_home(spec)
+        # The VOLUME of its image must not lead a reader away from the data that it reads.
+        is_reader = bool(read_only(spec)) and has_only_kept_volumes(spec)
         permitted_count = len(allowed(self._layout, spec))
-        return has_no_record, can_do_without_home, permitted_count
+        return has_no_record, can_do_without_home, is_reader, permitted_count
 
     def _give_home(self, spec: Spec) -> None:
-        """Plan a service's home if it is to have one, and warn of what can harm its data there."""
+        """Plan a service's home if it is to have one."""
         name = spec["Name"]
         if not home_rules.may_have_home(self._known, spec):
             return
         home = self._records.home_for(spec)
         if home:
             self._homes[name] = home
-            self._check_replicas(spec, home)
+            self._refuse_crowded_home(spec, home)
         if home or name in self.staying:
-            self._warn_of_overlapping_tasks(spec)
+            self._warn_of_start_first(spec)
 
-    def _check_replicas(self, spec: Spec, home: Home) -> None:
-        """Warn of several replicas at a home. Raises UsageError if they cannot share its node."""
+    def _refuse_crowded_home(self, spec: Spec, home: Home) -> None:
+        """Raise UsageError if a service has several replicas that cannot share its home."""
         count = replicas(spec) or 0
-        only_reads = not written(spec)
-        if count < 2 or only_reads:
-            return
-        data = ", ".join(home.data)
-        text = f"the {count} replicas of service {home.service} stay with {data} on {home.node}"
-        advice = f"add the label `{SETTING}: {DISPOSABLE}` to spread them without the data"
         cause = home_rules.why_one_per_node(spec)
-        if cause:
+        if count > 1 and written(spec) and cause:
             raise UsageError(
-                f"nothing was changed, because {text}, which {cause} does not allow",
-                hint=f"keep one replica, or {advice}",
+                f"nothing was changed, because the {count} replicas of service {home.service} stay "
+                f"with {', '.join(home.data)} on {home.node}, which {cause} does not allow",
+                hint=f"keep one replica, or {DISPOSE} to spread them without the data",
             )
-        self._plan.warn(f"{text}, and all write to it, which corrupts a database; {advice}")
 
-    def _warn_of_overlapping_tasks(self, spec: Spec) -> None:
-        """Warn of the settings that would let an old and a new task write at the same time."""
+    def _check_writing_replicas(self, spec: Spec) -> None:
+        """Raise UsageError if further replicas of a service would write to the same files."""
         name = spec["Name"]
+        count = replicas(spec) or 0
+        nodes = self.nodes[name]
+        must_share_a_node = 0 < len(nodes) < count and not home_rules.why_one_per_node(spec)
+        data = self._exclusive_data(spec)
+        if not (must_share_a_node and data):
+            return
+        text = f"the {count} replicas of service {name}"
+        place = f"the same files in {', '.join(data)} on {' or '.join(nodes)}"
+        advice = f"keep one replica, or {SHARE} if they may, or {DISPOSE} if the files are no data"
+        if self._already_write_together(spec, data):
+            self._plan.warn(f"{text} write to {place}, which corrupts a database; {advice}")
+            return
+        raise UsageError(
+            f"nothing was changed, because {text} would write to {place}, which corrupts a "
+            "database",
+            hint=advice,
+        )
+
+    def _exclusive_data(self, spec: Spec) -> list[str]:
+        """Return the local data that all replicas on a node write to, and that no label shares."""
+        common = [real_source(spec, m) for m in mounts(spec).values() if not m.get("ReadOnly")]
+        common = [source for source in common if ".Task." not in source]
+        has_templates = any("{{" in source for source in common)
+        exclusive = []
+        for source in data_of(spec).keys() & written(spec):
+            is_per_replica = not has_templates and not overlapping([source], common)
+            copies = [own[source] for own in self._known.copies.values() if source in own]
+            is_remote = any(copy.is_remote for copy in copies)
+            if not (is_per_replica or is_remote or shares(spec, source)):
+                exclusive.append(source)
+        return sorted(exclusive)
+
+    def _already_write_together(self, spec: Spec, data: Collection[str]) -> bool:
+        """Return whether a service runs with at least as many replicas on the same files."""
+        old = self._known.old_spec(spec)
+        if not old or (replicas(old) or 0) < (replicas(spec) or 0):
+            return False
+        if not set(data) <= data_of(old).keys() & written(old):
+            return False
+        return has_home(old) or len(allowed(self._layout, old)) < (replicas(old) or 0)
+
+    def _warn_of_start_first(self, spec: Spec) -> None:
+        """Warn that a service's update order changes, because of its home."""
         update = spec.get("UpdateConfig") or {}
         rollback = spec.get("RollbackConfig") or {}
         if "start-first" in (update.get("Order"), rollback.get("Order")):
             self._plan.warn(
-                f"service {name} uses stop-first instead of start-first, so that two tasks never "
-                "write to its data"
-            )
-        if spec["TaskTemplate"]["ContainerSpec"].get("StopGracePeriod", 0) > _STOP_LIMIT:
-            self._plan.warn(
-                f"service {name} can have two tasks during an update, because Swarm waits only a "
-                "minute for the old one; set its stop_grace_period to less"
+                f"service {spec['Name']} uses stop-first instead of start-first, so that two tasks "
+                "never write to its data"
             )
 
     def _constrain(self, spec: dict[str, Any], deployed: Collection[str]) -> dict[str, Any]:
@@ -163,7 +199,7 @@ class Placement:
         else:
             self.nodes[name] = allowed(self._layout, spec)
         self._warn_of_distant_writers(spec)
-        self._warn_of_lost_home(spec)
+        self._check_lost_home(spec)
         return spec
 
     def _is_settled_job(self, spec: Spec) -> bool:
@@ -219,8 +255,8 @@ class Placement:
                     f"see what {home.service} writes"
                 )
 
-    def _warn_of_lost_home(self, spec: Spec) -> None:
-        """Warn if a service that gets no home had one, still mounts its data, and can leave it."""
+    def _check_lost_home(self, spec: Spec) -> None:
+        """Note a loss if a service no longer gets its home, and can leave data that it mounts."""
         name = spec["Name"]
         old = self._known.old_spec(spec)
         if not old or not has_home(old):
@@ -230,11 +266,18 @@ class Placement:
         if not still_mounted:
             return
         old_node = self._layout.records[old["Name"]].node
-        if self.nodes[name] != [old_node]:
-            self._plan.warn(
-                f"service {name} loses its home, and can start without {', '.join(still_mounted)} "
-                f"on {old_node}; to keep these files, undo the edit, and deploy again"
+        if self.nodes[name] == [old_node]:
+            return
+        needed = overlapping(still_mounted, [*read_only(spec), *data_of(spec)])
+        for source in still_mounted:
+            problem = f"service {name} loses its home, and can start without {source} on {old_node}"
+            is_known_empty = old_node in self._known.copies and not self._snapshot.has_files(
+                old_node, source
             )
+            if source in needed and not is_known_empty and not is_disposable(spec):
+                self._plan.lose(source, [old_node], problem, "to keep these files, undo the edit")
+            else:
+                self._plan.warn(problem)
 
     def pinned(self, spec: Spec) -> dict[str, Any]:
         """Keep a service on its node with one task at a time, until a home replaces the pin."""

@@ -22,7 +22,8 @@ class StackPlan:
         diff: the settings that change, by service.
         can_roll_back: a failure should point to the last good release.
         ends_stack: no service goes on, not even under another name or with the same image.
-        left_behind: the nodes and sources whose files a note says that tasks may no longer see.
+        left_behind: the nodes and sources whose files the tasks need not see afterward.
+        losses: the harm that needs the user's consent, each with the edit that avoids it, or "".
     """
 
     snapshot: StackSnapshot = field(repr=False)
@@ -34,6 +35,7 @@ class StackPlan:
     can_roll_back: bool = False
     ends_stack: bool = False
     left_behind: set[tuple[str, str]] = field(default_factory=set)
+    losses: dict[str, str] = field(default_factory=dict)
 
     @property
     def actions(self) -> list[str]:
@@ -58,10 +60,15 @@ class StackPlan:
     def warn(self, text: str) -> None:
         self.say(Notice.warning(text))
 
-    def leave(self, source: str, nodes: Iterable[str], line: str) -> None:
-        """Tell the user of files that tasks will not see, so that the final look expects it."""
+    def leave(self, source: str, nodes: Iterable[str], line: str = "") -> None:
+        """Note files that no service needs any more, such as those of a removed service."""
         self.left_behind.update((node, source) for node in nodes)
         self.say(line)
+
+    def lose(self, source: str, nodes: Iterable[str], problem: str, remedy: str = "") -> None:
+        """Note files that a service would go on without. The plan then needs the user's consent."""
+        self.leave(source, nodes)
+        self.losses[problem] = remedy
 
     def warn_of_image(self, text: str) -> None:
         if text not in self.image_warnings:

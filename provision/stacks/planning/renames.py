@@ -15,7 +15,7 @@ from provision.errors import UsageError
 from provision.stacks.planning import writers
 from provision.stacks.planning.images import written_name
 from provision.stacks.planning.plan import StackPlan
-from provision.stacks.planning.volumes import inherit
+from provision.stacks.planning.volumes import inherit, inherit_image_volumes
 from provision.stacks.snapshot import AskIsGone, AskLockFiles, StackSnapshot
 from provision.stacks.specs import Row, changes, container, mounts
 
@@ -138,6 +138,7 @@ def _is_only_renamed(snapshot: StackSnapshot, new: Row, old: Row) -> bool:
         return False
     successor = copy.deepcopy(dict(new))
     inherit(successor, old)
+    inherit_image_volumes(successor, old, image=None)
     paths = [path for path in changes(old, successor) if not path.startswith(_OWN_LABELS)]
     return not any(path.startswith(_PURPOSE) for path in paths)
 
@@ -162,8 +163,12 @@ def _tag(spec: Row) -> str:
 
 def _is_edited_name(snapshot: StackSnapshot, new: Row, old: Row, files: Sequence[str]) -> bool:
     """Return whether the files that deployed a service now have it under another name."""
-    has_same_files = list(_earlier_files(snapshot, old, files)) == list(files)
-    return has_same_files and _environment(new) == _environment(old)
+    return was_in_files(snapshot, old["Name"], files) and _environment(new) == _environment(old)
+
+
+def was_in_files(snapshot: StackSnapshot, service: str, files: Sequence[str]) -> bool:
+    """Return whether these very Compose files have deployed a running service."""
+    return list(_earlier_files(snapshot, snapshot.running[service], files)) == list(files)
 
 
 def _earlier_files(snapshot: StackSnapshot, old: Row, files: Sequence[str]) -> Sequence[str]:

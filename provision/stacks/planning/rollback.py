@@ -20,7 +20,7 @@ from provision.stacks.planning.volumes import inherit
 from provision.stacks.releases import Release
 from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, add_started_beside, image_of, references
+from provision.stacks.specs import Row, image_of, references
 from provision.stacks.steps.history import Select
 from provision.stacks.steps.images import NameImage
 
@@ -90,8 +90,7 @@ def plan_rollback(snapshot: StackSnapshot, request: StackRequest, number: int | 
     builds = _builds_of(release)
     _check_images(plan, stack, builds)
     _warn_of_moved_names(plan, builds)
-    _warn_of_unfinished_renames(plan, stack)
-    _reopen_renames(plan, stack, release)
+    _refuse_unfinished_renames(snapshot, stack, release)
 
     wanted = [spec["Name"] for spec in stack.services]
     outdated_jobs = [job for job in release.differing(snapshot.live) if job not in wanted]
@@ -149,59 +148,31 @@ def _warn_of_moved_names(plan: StackPlan, builds: Mapping[str, str]) -> None:
             )
 
 
-def _warn_of_unfinished_renames(plan: StackPlan, stack: Stack) -> None:
-    """Warn if a release brings back a service beside one that has since taken its place."""
-    snapshot = plan.snapshot
-    current = snapshot.releases.current
-    assert current is not None
-    removed = [spec for spec in stack.services if spec["Name"] not in snapshot.running]
-    running = [spec for spec in stack.services if spec["Name"] in snapshot.running]
-    for old, new in itertools.product(removed, running):
-        data = writers.common_data(snapshot, new, old)
-        if data and _looks_like_rename(snapshot, new, old):
-            plan.warn(
-                f"service {old['Name']} comes back beside service {new['Name']}, and both write to "
-                f"{', '.join(data)}; if that is its new name, run `provision deploy rollback "
-                f"{stack.name} --to {current.number}` to undo this"
-            )
-
-
-def _reopen_renames(plan: StackPlan, stack: Stack, release: Release) -> None:
-    """Warn if a service comes back beside what may be its former self, and label it again.
-
-    With that label, a later --prune stops both in the order that keeps the old one's data.
-    """
-    snapshot = plan.snapshot
+def _refuse_unfinished_renames(snapshot: StackSnapshot, stack: Stack, release: Release) -> None:
+    """Raise UsageError if a release brings back a service beside its former or its new name."""
     specs = {spec["Name"]: spec for spec in stack.services}
-    for new_name, new in specs.items():
-        if new_name in snapshot.running or writers.is_shared(new):
+    staying = {name: snapshot.running[name] for name in release.others if name in snapshot.running}
+    for new, old in itertools.permutations((staying | specs).values(), 2):
+        new_name, old_name = new["Name"], old["Name"]
+        returning = [name for name in (new_name, old_name) if name not in snapshot.running]
+        if not returning or writers.is_shared(new):
             continue
-        for old_name in release.beside.get(new_name, ()):
-            old = specs.get(old_name) or snapshot.running.get(old_name)
-            data = writers.common_data(snapshot, new, old) if old else []
-            if not data:
-                continue
-            if old_name in snapshot.services:
-                add_started_beside(new, [snapshot.services[old_name]["ID"]])
-            plan.warn(
-                f"service {new_name} comes back beside service {old_name}, and both write to "
-                f"{', '.join(data)}; if that is its former name, run "
-                f"`provision {_command_to_separate(snapshot, new_name, old_name)}` to undo this"
+        data = writers.common_data(snapshot, new, old)
+        has_started_beside = old_name in release.beside.get(new_name, ())
+        has_taken_its_place = returning == [old_name] and _looks_like_rename(snapshot, new, old)
+        if data and (has_started_beside or has_taken_its_place):
+            other = old_name if returning[0] == new_name else new_name
+            raise UsageError(
+                f"nothing was changed, because service {returning[0]} would come back beside "
+                f"service {other}, and both would write to {', '.join(data)}",
+                hint=f"run `provision deploy releases {stack.name}` to choose another release for "
+                "--to; if both may write, deploy files that have both",
             )
-
-
-def _command_to_separate(snapshot: StackSnapshot, new_name: str, old_name: str) -> str:
-    """Return the command that ends two services' time side by side, if possible as a rollback."""
-    for release in reversed(snapshot.releases.by_id.values()):
-        has_both = {new_name, old_name} <= {*release.services, *release.others}
-        if not has_both:
-            return f"deploy rollback {snapshot.stack} --to {release.number}"
-    return f"docker service rm {new_name}"
 
 
 def _looks_like_rename(snapshot: StackSnapshot, new: Row, old: Row) -> bool:
     """Return whether a removed service has once run without another one that has its image."""
-    if writers.is_shared(new) or not writers.has_same_image(new, old):
+    if not writers.has_same_image(new, old):
         return False
     releases = snapshot.releases.by_number.values()
     return any(old["Name"] in r.services and new["Name"] not in r.services for r in releases)

@@ -19,11 +19,12 @@ from provision.stacks.planning.fitting import warn_of_new_addresses
 from provision.stacks.planning.frozen_data import freeze
 from provision.stacks.planning.images import Images, written_name
 from provision.stacks.planning.late_renames import LateRename, find_late_renames
+from provision.stacks.planning.losses import refuse_losses
 from provision.stacks.planning.memory_volumes import MemoryVolumes
 from provision.stacks.planning.placement import Placement
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.programs import renewed_targets
-from provision.stacks.planning.renames import find_renames
+from provision.stacks.planning.renames import find_renames, was_in_files
 from provision.stacks.planning.service_changes import ServiceChanges, may_end_tasks
 from provision.stacks.request import StackRequest
 from provision.stacks.specs import (
@@ -151,7 +152,7 @@ class Rollout:
         memory_volumes = MemoryVolumes(plan, self._specs, self.leaving)
         placement = self._place_services(kept_volumes, memory_volumes)
         outcome = self._outcome(placement, kept_volumes)
-        left_behind.name_unused_data(plan, outcome.specs, self._renamed)
+        left_behind.name_unused_data(plan, outcome, self._replaced())
 
         previous_specs = self._pin_previous_images()
         steps: list[Step] = []
@@ -171,12 +172,19 @@ class Rollout:
 
         warn_of_new_addresses(plan, stack, self._specs, self._services.restarted)
         left_behind.name_unseen_files(plan, replace(outcome, restarted=self._services.disturbed))
+        refuse_losses(plan, self._request)
         if self._specs and not self._request.options.detach:
             steps += self._check_result(placement, is_unproven)
         return steps
 
     def _former_name(self, name: str) -> str:
         return self._renamed.get(name, name)
+
+    def _replaced(self) -> list[str]:
+        """Return the services that the plan removes, or that these files once had and now lack."""
+        files = self._request.stack.files
+        dropped = [name for name in self._orphans if was_in_files(self._snapshot, name, files)]
+        return sorted({*self.leaving, *dropped} - {*self._renamed.values()})
 
     def _refuse_changed_modes(self) -> None:
         """Raise TaskFailed if a service would get another mode, which a swarm does not allow."""
@@ -209,6 +217,8 @@ class Rollout:
             old = live.get(self._former_name(name))
             if old:
                 volumes.inherit(spec, old)
+            if old and volumes.unclaimed_volumes(spec, old):
+                volumes.inherit_image_volumes(spec, old, self._images.details(spec, pulls=True))
         for name, spec in self._specs.items():
             if name not in live or may_end_tasks(self._snapshot, spec) or renewed_targets(spec):
                 kept_volumes.keep(spec, self._former_name(name))
@@ -226,7 +236,6 @@ class Rollout:
             former_name = self._former_name(name)
             volume_options.keep_options(self._plan, spec, former_name, memory_volumes.names)
             freeze(self._snapshot, spec, former_name, self._specs, self._orphans)
-            volume_options.warn_of_missing_externals(self._plan, spec)
             add_started_beside(spec, started_beside(self._snapshot.running.get(name, spec)))
         copies = memory_volumes.copies(kept_volumes.copies())
         placement = Placement(self._plan, copies, self._renamed)
@@ -238,7 +247,9 @@ class Rollout:
         running = self._snapshot.running
         staying = {name: spec for name, spec in running.items() if name not in self.leaving}
         rescued = {move.anonymous: move.name for move in kept_volumes.all_moves()}
-        return left_behind.Outcome(staying | self._specs, self._renamed, placement.nodes, rescued)
+        return left_behind.Outcome(
+            staying | self._specs, self._renamed, placement.nodes, rescued, kept_volumes.renewed
+        )
 
     def _pin_previous_images(self) -> list[Spec]:
         """Return the services that leave an image with a plain name, each with the exact one."""
@@ -301,6 +312,8 @@ class Rollout:
         if is_job(old) or self._snapshot.health(name).is_done:  # An update would run it again.
             return
         wanted = self._specs[name]
+        if writers.must_stop_first(old, wanted):  # Swarm does not roll back from a stopped service.
+            return
         prepared = copy.deepcopy(old)
         replaced_build = self._replaced_build(old, wanted)
         if replaced_build:
@@ -366,14 +379,26 @@ class Rollout:
                 yield from self._services.stop(other, f"to hand its data to {name}")
         yield from self._free_ports(spec)
 
+        if self._outlasts_swarms_patience(spec):
+            yield from self._services.stop(name, "because it may need more than a minute for that")
         if self._services.is_stopped(name):
             stopped.append(name)
         step = self._services.deploy(spec)
         if step:
+            volume_options.refuse_missing_externals(self._snapshot, spec, nodes)
             yield from writers.handover(self._snapshot, spec, stopped, updated, self._timeout)
             yield step
         elif self._needs_login(spec):
             yield SendLogin(name, image_of(spec))
+
+    def _outlasts_swarms_patience(self, spec: Row) -> bool:
+        """Return whether an update would replace a running task that may be slow to stop."""
+        name = spec["Name"]
+        old = self._services.current.get(name)
+        if not old or not writers.must_stop_first(old, spec):
+            return False
+        is_running = any(task.is_running for task in self._snapshot.containers_of(name))
+        return is_running and self._services.replaces_tasks(spec)
 
     def _remove(self, name: str) -> Iterator[Step]:
         """Yield the steps that remove a service, after any that runs under its new name stops."""
@@ -428,7 +453,9 @@ class Rollout:
             return
         yield self._await(self._specs, is_unproven)
         if self._plan.diff and self._snapshot.copies:
-            yield LookAgain(self._snapshot, self._plan.left_behind)
+            yield LookAgain(
+                self._snapshot, self._plan.left_behind, self._request.options.delete_volumes
+            )
         on_host = [name for name, spec in self._specs.items() if _uses_host_network(spec)]
         serving = [
             name for name, spec in self._specs.items() if _has_ports(spec) or name in on_host

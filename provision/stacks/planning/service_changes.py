@@ -69,6 +69,13 @@ class ServiceChanges:
         labels = self.current.get(name, {}).get("Labels", {})
         return STOPPED in labels
 
+    def replaces_tasks(self, spec: Row) -> bool:
+        """Return whether the deployment of a running service replaces all its tasks."""
+        name = spec["Name"]
+        if replaces_tasks(changes(self.current[name], spec)):
+            return True
+        return _retry(self._snapshot, name).replaces_tasks
+
     def put(self, verb: str, spec: Spec, *, is_forced: bool = False, reason: str = "") -> Step:
         """Return the step that gives a service a Spec. ``verb`` and ``reason`` describe it."""
         self.current[spec["Name"]] = spec
@@ -91,7 +98,7 @@ class ServiceChanges:
         # The user sees the difference to what runs now, not to the result of earlier steps.
         shown_changes = changes(self._snapshot.running[name], spec)
         self._plan.diff[name] = shown_changes or {"state": (retry.problem, "started")}
-        is_restarted = retry.replaces_tasks or replaces_tasks(changed_paths)
+        is_restarted = self.replaces_tasks(spec)
         if is_restarted:
             self.restarted.add(name)
         if is_restarted or retry.problem or self._changes_some_tasks(old, spec, changed_paths):

@@ -10,7 +10,7 @@ from collections.abc import Collection
 from provision.access import homes
 from provision.agent.cluster.sources import MEMORY, kind_of_volume
 from provision.cluster.placement.rules import allowed
-from provision.errors import did_you_mean
+from provision.errors import UsageError, did_you_mean
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, Spec, is_external, named_volumes
@@ -138,17 +138,31 @@ def missing_externals(snapshot: StackSnapshot, spec: Row) -> list[str]:
     return [name for name in externals if name not in existing]
 
 
-def warn_of_missing_externals(plan: StackPlan, spec: Row) -> None:
-    """Name the external volumes that Swarm creates empty, where `docker compose` would refuse."""
-    snapshot = plan.snapshot
-    if snapshot.last_node(spec["Name"]) in snapshot.silent:  # They are probably on that node.
-        return
-    nodes = "no node that answers" if snapshot.silent else "no node"
-    for name in missing_externals(snapshot, spec):
-        advice = did_you_mean(name, _volume_names(snapshot)) or "check its name"
-        plan.warn(
-            f"{nodes} has the external volume {name}, so service {spec['Name']} starts with an "
-            f"empty one; {advice}"
+def refuse_missing_externals(snapshot: StackSnapshot, spec: Row, nodes: Collection[str]) -> None:
+    """Raise UsageError for an external volume that Swarm would create empty.
+
+    Parameters:
+        nodes: where the service's next tasks can start.
+    """
+    answering = [node for node in nodes if node in snapshot.volumes]
+    if not answering or snapshot.last_node(spec["Name"]) in snapshot.silent:
+        return  # The volume may be on a node that does not answer.
+    for mount in filter(is_external, named_volumes(spec)):
+        name = mount["Source"]
+        if any(name in snapshot.volumes[node] for node in answering):
+            continue
+        holders = [node for node, volumes in snapshot.volumes.items() if name in volumes]
+        if holders:
+            place = f"is only on {', '.join(holders)}, where the service does not run"
+            advice = f"constrain it to {holders[0]}"
+        else:
+            place = "is on no node that answers" if snapshot.silent else "does not exist"
+            advice = did_you_mean(name, _volume_names(snapshot)) or "check its name"
+        raise UsageError(
+            f"nothing was changed, because the external volume {name} of service {spec['Name']} "
+            f"{place}",
+            hint=f"{advice}; to start with an empty volume, run `provision ssh {answering[0]} sudo "
+            f"docker volume create {name}` first",
         )
 
 

@@ -16,9 +16,10 @@ from provision.errors import UsageError
 from provision.notices import Notice
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.images import Images
+from provision.stacks.planning.losses import DISPOSE
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.programs import RENEW, KeptVolume, needs_new_volume, renewed_targets
-from provision.stacks.snapshot import AskFiles, Container, Image
+from provision.stacks.snapshot import AskFiles, AskIsUntouched, Container, Image
 from provision.stacks.specs import SCRATCH, Row, Spec, is_disposable, is_within, mounts, put_mount
 from provision.stacks.steps.data import KeepVolume
 
@@ -57,6 +58,11 @@ def kept_volumes(spec: Row) -> dict[str, Spec]:
     return kept
 
 
+def has_only_kept_volumes(spec: Row) -> bool:
+    """Return whether all data of a service is in volumes that stand for anonymous ones."""
+    return homes.data_of(spec).keys() <= {mount["Source"] for mount in kept_volumes(spec).values()}
+
+
 def _writes_to_disk(mount: Row) -> bool:
     return mount["Type"] != "tmpfs" and not mount.get("ReadOnly")
 
@@ -73,6 +79,10 @@ def _is_below_data(spec: Row, target: str) -> bool:
     if not _writes_to_disk(nearest_mount):
         return False
     return not homes.says_disposable(homes.labels_of(nearest_mount))
+
+
+def _is_below_mount(spec: Row, target: str) -> bool:
+    return any(is_within(target, outer) for outer in mounts(spec))
 
 
 def is_above_data(spec: Row, target: str) -> bool:
@@ -132,6 +142,35 @@ def inherit(spec: Spec, old: Row) -> None:
             put_mount(spec, target, kept_mount)
 
 
+def inherit_image_volumes(spec: Spec, old: Row, image: Image | None) -> None:
+    """Give a single replica the volumes that it has for ``VOLUME``s which its file does not mount.
+
+    Parameters:
+        image: the service's image. If that is unknown, it may declare any of them.
+    """
+    for target, kept_mount in unclaimed_volumes(spec, old).items():
+        if image is None or target in image.volumes:
+            put_mount(spec, target, kept_mount)
+
+
+def unclaimed_volumes(spec: Row, old: Row) -> dict[str, Spec]:
+    """Return a service's kept volumes that only a ``VOLUME`` of its image can still ask for."""
+    if not _keeps_image_volumes(spec):
+        return {}
+    return {target: m for target, m in kept_volumes(old).items() if target not in mounts(spec)}
+
+
+def _keeps_image_volumes(spec: Row) -> bool:
+    return homes.replicas(spec) in (0, 1) and not homes.is_disposable(spec)
+
+
+def has_only_files_of_image(plan: StackPlan, container: Container, target: str) -> bool:
+    """Return whether Docker has filled an anonymous volume, and its task has changed nothing."""
+    if not plan.ask(AskFiles(container.image_id, target)):
+        return False
+    return bool(plan.ask(AskIsUntouched(container.node, container.id, container.sources[target])))
+
+
 def _is_or_was_single(spec: Row, old: Row | None) -> bool:
     """Return whether a service has at most one replica, or has had its data on one node so far."""
     if homes.replicas(spec) in (0, 1):
@@ -149,17 +188,19 @@ class Volumes:
 
     Attributes:
         moves: the steps that rescue the files of running services, by service.
+        renewed: the volumes that take the place of those with an earlier image's program.
     """
 
     def __init__(
         self, plan: StackPlan, images: Images, specs: Iterable[Row], *, renews: bool = True
     ) -> None:
         self._renews = renews
-        self._renewed: set[str] = set()
+        self.renewed: set[str] = set()
         self._plan = plan
         self._snapshot = plan.snapshot
         self._images = images
         self._specs = list(specs)
+        self._wanted = {spec["Name"] for spec in self._specs}
         self.moves: dict[str, list[KeepVolume]] = {}
 
     def all_moves(self) -> list[KeepVolume]:
@@ -190,7 +231,7 @@ class Volumes:
             return
         old = self._snapshot.running.get(former)
         inherited = kept_volumes(spec)
-        for target in self._targets_to_keep(spec, is_new=old is None):
+        for target in self._targets_to_keep(spec, former):
             # A first start under the new name may have left a volume without the old one's files.
             owner = former if self._has_unnamed_volume(former, target) else name
             volume = self._recorded_volume(owner, target)
@@ -254,7 +295,7 @@ class Volumes:
             if is_half_renewed or needs_new_volume(self._plan, spec, old, volume, image):
                 new_volume = kept_name(f"{name}-{version}", target)
                 self._mount(spec, target, new_volume)
-                self._renewed.add(new_volume)
+                self.renewed.add(new_volume)
 
     def _was_set_aside(self, old: Row | None, target: str) -> bool:
         """Return whether an interrupted deployment has taken a task's files at a target away."""
@@ -264,10 +305,15 @@ class Volumes:
                 return True
         return False
 
-    def _targets_to_keep(self, spec: Row, *, is_new: bool) -> list[str]:
+    def _targets_to_keep(self, spec: Row, former: str) -> list[str]:
         """Return the targets of a service's anonymous volumes that count as data."""
-        if not any(_writes_to_disk(mount) for mount in mounts(spec).values()):
-            return []  # Without any data, its image need not be pulled to read its VOLUMEs.
+        is_new = former not in self._snapshot.running
+        has_data = any(_writes_to_disk(mount) for mount in mounts(spec).values())
+        has_volumes = any(task.sources for task in self._snapshot.containers_of(former))
+        # Without a node that can be examined, a new volume could get no home.
+        can_keep = _keeps_image_volumes(spec) and bool(self._snapshot.copies or has_volumes)
+        if not (has_data or can_keep):
+            return []  # Its image need not be pulled to read its VOLUMEs.
         image = self._images.details(spec, pulls=True)
         targets = []
         if image:
@@ -287,13 +333,16 @@ class Volumes:
         return targets
 
     def _is_data_volume(self, spec: Row, target: str) -> bool:
-        """Return whether a ``VOLUME`` of a service's image belongs to the data that it mounts."""
-        if SCRATCH.fullmatch(target):
+        """Return whether a ``VOLUME`` of a service's image, which it does not mount, is kept."""
+        if SCRATCH.fullmatch(target) or target in mounts(spec):
             return False
         if _is_below_data(spec, target):
             return True
-        # Above a mount, an image's own files are its program, which each update has to renew.
-        return is_above_data(spec, target) and not self._image_has_files(spec, target)
+        is_alone = _keeps_image_volumes(spec) and not _is_below_mount(spec, target)
+        if not (is_alone or is_above_data(spec, target)):
+            return False
+        # An image's own files are its program, which each update has to renew.
+        return not self._image_has_files(spec, target)
 
     def _shows_files_of_image(self, spec: Row, target: str, image: Image | None) -> bool:
         """Return whether an anonymous mount only serves to get a folder of the image."""
@@ -321,7 +370,7 @@ class Volumes:
     def _volume_of_removed_service(self, spec: Row, target: str) -> str:
         """Return the one volume that a removed service with the same data had at a target, or "".
 
-        Without such a volume, warn of those that other removed services had there.
+        Without such a volume, those that other removed services had there count as a loss.
         """
         name = spec["Name"]
         volumes = set()
@@ -339,10 +388,13 @@ class Volumes:
             return volumes_beside_same_data.pop()
 
         volumes.discard(self._unused_name(name, target))  # The service gets this one by its name.
-        if volumes:
-            self._plan.warn(
-                f"service {name} does not get the files that removed services had in {target}; "
-                f"to use them, mount the volume {' or '.join(sorted(volumes))} there"
+        for volume in sorted(volumes):
+            self._plan.lose(
+                volume,
+                self._snapshot.holders(volume),
+                f"service {name} does not get the files that a removed service had in {target}, "
+                f"which are in volume {volume}",
+                f"to use them, mount {volume} at {target}",
             )
         return ""
 
@@ -386,8 +438,7 @@ class Volumes:
             raise UsageError(
                 f"nothing was changed, because service {name} may have data in {targets[0]} on "
                 f"{last_node}, which does not answer",
-                hint=f"run `provision status` to repair that node, or add the label "
-                f"`{homes.SETTING}: {homes.DISPOSABLE}` to the service",
+                hint=f"run `provision status` to repair that node, or {DISPOSE} to the service",
             )
 
     def _rescue(self, spec: Row, old: Row) -> list[KeepVolume]:
@@ -427,7 +478,7 @@ class Volumes:
         data = homes.data_of(spec)
         is_data_volume = new_source in data and new_mount["Type"] == "volume"
         _, options = homes.driver_of(new_mount)  # A rename cannot reach a device or a quota.
-        can_take_files = is_data_volume and not options and new_source not in self._renewed
+        can_take_files = is_data_volume and not options and new_source not in self.renewed
         if can_take_files and not snapshot.holders(new_source):
             return KeepVolume(node, source, new_source, data[new_source], target)
         is_for_data = (
@@ -436,14 +487,23 @@ class Volumes:
         if not (has_files or is_for_data) or not _is_abandoned(old, spec, target):
             return None
         separate_volume = _separate_name(container, target)
-        self._plan.leave(
-            source,
-            [node],
-            Notice.warning(
-                f"the files in {target} of service {old['Name']} stay behind in volume "
-                f"{separate_volume} on {node}"
-            ),
+        problem = (
+            f"the files in {target} of service {old['Name']} stay behind in volume "
+            f"{separate_volume} on {node}"
         )
+        is_needed = spec["Name"] in self._wanted and not is_disposable(spec, target)
+        is_program = new_source in self.renewed
+        if not has_files:  # Only the check after the deployment can tell whether it gets any.
+            self._plan.say(Notice.note(problem))
+            if is_program:
+                self._plan.leave(source, [node])
+        elif is_needed and not (
+            is_program or has_only_files_of_image(self._plan, container, target)
+        ):
+            remedy = f"to keep them, mount a new named volume at {target}"
+            self._plan.lose(source, [node], problem, remedy)
+        else:
+            self._plan.leave(source, [node], Notice.warning(problem))
         if not has_files and self._was_set_aside(old, target):
             return None
         return KeepVolume(node, source, separate_volume, {STACK_LABEL: snapshot.stack}, target)

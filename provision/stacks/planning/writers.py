@@ -9,26 +9,31 @@ from collections.abc import Collection, Mapping
 
 from provision.access import homes
 from provision.agent.cluster.sources import MEMORY
-from provision.agent.cluster.survey.stored import ANONYMOUS, may_hold_data
-from provision.agent.docker.service_state import is_job
+from provision.agent.cluster.survey.stored import may_hold_data
+from provision.agent.docker.service_state import assess
 from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
+from provision.stacks.planning.losses import SHARE
 from provision.stacks.planning.plan import StackPlan
-from provision.stacks.planning.volumes import holds_data, is_above_data, is_anonymous, kept_volumes
+from provision.stacks.planning.volumes import is_anonymous, kept_volumes
 from provision.stacks.snapshot import AskOpenFiles, Container, StackSnapshot
 from provision.stacks.specs import (
+    SCRATCH,
     Row,
-    add_started_beside,
     container,
     has_driver,
     image_of,
     mounts,
+    overlapping,
     repository,
 )
 from provision.stacks.steps.data import AwaitStop
 from provision.terminal import clean
 
-_SHARE = f"add the label `{homes.SETTING}: {homes.SHARED}` to the service if both may write"
+_SHARE = f"{SHARE} to the service if both may write"
+
+SWARMS_PATIENCE = 60
+"""The seconds after which an update starts a new task, even if the old one has not stopped."""
 
 
 def written(spec: Row) -> set[str]:
@@ -60,6 +65,10 @@ def common_targets(snapshot: StackSnapshot, new: Row, old: Row) -> dict[str, str
     """Return those of ``data_targets`` at which both have the same data, or anonymous volumes."""
     old_targets = data_targets(old)
     common = {}
+    if has_same_image(new, old) and homes.replicas(new) in (0, 1):
+        # The new service has yet to get its mounts for the image's VOLUMEs.
+        unmounted = _anonymous_targets(snapshot, old) - mounts(new).keys()
+        common = dict.fromkeys(sorted(unmounted), "")
     for target, source in data_targets(new).items():
         if target not in old_targets:
             continue
@@ -67,6 +76,19 @@ def common_targets(snapshot: StackSnapshot, new: Row, old: Row) -> dict[str, str
         if source == old_source or snapshot.is_same(source, old_source):
             common[target] = source
     return common
+
+
+def _anonymous_targets(snapshot: StackSnapshot, spec: Row) -> set[str]:
+    """Return where a single replica has files in anonymous volumes, be they kept or not."""
+    targets = set(kept_volumes(spec))
+    if homes.replicas(spec) != 1 or homes.is_disposable(spec):
+        return targets
+    for task in snapshot.containers_of(spec["Name"]):
+        for target, source in task.sources.items():
+            is_unnamed = target not in mounts(spec) and not SCRATCH.fullmatch(target)
+            if is_unnamed and snapshot.has_files(task.node, source):
+                targets.add(target)
+    return targets
 
 
 def common_data(snapshot: StackSnapshot, new: Row, old: Row) -> list[str]:
@@ -101,6 +123,15 @@ def runs_same_command(first: Row, second: Row) -> bool:
 def is_shared(spec: Row) -> bool:
     """Return whether a service has the label that lets it write beside any other one."""
     return homes.setting(spec, homes.SETTING) == homes.SHARED
+
+
+def shares(spec: Row, source: str) -> bool:
+    """Return whether a service, or its volume for a source, has the label for shared data."""
+    for mount in mounts(spec).values():
+        is_that_source = source in (mount.get("Source"), homes.real_source(spec, mount))
+        if is_that_source and homes.labels_of(mount).get(homes.SETTING) == homes.SHARED:
+            return True
+    return is_shared(spec)
 
 
 def possible_nodes(snapshot: StackSnapshot, spec: Row) -> set[str]:
@@ -143,8 +174,6 @@ def in_the_way(
 ) -> list[str]:
     """Return the services that have to stop before a service may write to their data.
 
-    If it starts beside what may be its former self, it gets a label for ``late_renames``.
-
     Parameters:
         specs: all wanted services.
         leaving: the services that the plan removes.
@@ -152,7 +181,7 @@ def in_the_way(
         nodes: where the service can start, if that is known.
 
     Raises:
-        UsageError: a service that the files do not name would keep writing.
+        UsageError: a service or container that the files do not name would keep writing.
     """
     snapshot = plan.snapshot
     new_data = _newly_written(snapshot, spec)
@@ -172,10 +201,12 @@ def in_the_way(
             must_stop.append(other)
             continue
         is_in_files = other in specs or other in named
-        may_both_write = is_in_files or is_shared(spec) or is_shared(old)
-        if not may_both_write and _can_reach_same_files(snapshot, spec, old, common, nodes):
-            _check_second_writer(plan, spec, old, common)
-    _warn_of_plain_containers(plan, new_data)
+        if is_in_files or _has_finished(snapshot, old):
+            continue
+        contested = [source for source in common if not _may_both_write(spec, old, source)]
+        if contested and _can_reach_same_files(snapshot, spec, old, contested, nodes):
+            raise _second_writer(snapshot, spec, other, contested)
+    _refuse_plain_containers(snapshot, spec, new_data, nodes)
     return must_stop
 
 
@@ -209,15 +240,55 @@ def _can_reach_same_files(
     return not possible_nodes(snapshot, old).isdisjoint(nodes)
 
 
-def _warn_of_plain_containers(plan: StackPlan, data: set[str]) -> None:
-    """Warn of the running containers that belong to no service, and write to some data."""
-    for writer in plan.snapshot.containers:
+def _has_finished(snapshot: StackSnapshot, spec: Row) -> bool:
+    """Return whether a service of any stack has done its work, and starts no further task."""
+    tasks = snapshot.tasks_of(spec["Name"])
+    service = next(row for row in snapshot.objects.services if row["Spec"]["Name"] == spec["Name"])
+    return assess(service, tasks, [row for _, row in snapshot.layout.entries]).is_done
+
+
+def _may_both_write(new: Row, old: Row, source: str) -> bool:
+    """Return whether a label shares a source, or both services have given up its files."""
+    if shares(new, source) or shares(old, source):
+        return True
+    return _gives_up(new, source) and _gives_up(old, source)
+
+
+def _gives_up(spec: Row, source: str) -> bool:
+    is_local = source in homes.data_of(spec, disposable=True)
+    return homes.is_disposable(spec) or (is_local and source not in homes.data_of(spec))
+
+
+def _second_writer(snapshot: StackSnapshot, spec: Row, other: str, data: list[str]) -> UsageError:
+    """Return the refusal of a service that would write beside one which the files do not name."""
+    text = f"service {spec['Name']} would write to {', '.join(data)} beside service {other}"
+    if other in snapshot.running:
+        text += ", which is not in the files"
+        hint = f"if this is a rename, add --prune; otherwise keep {other} in the files, or {_SHARE}"
+    else:
+        stop = "rm {}" if homes.replicas(snapshot.layout.specs[other]) is None else "scale {}=0"
+        hint = f"run `provision docker service {stop.format(other)}` first, or {_SHARE}"
+    return UsageError(f"nothing was changed, because {text}", hint=hint)
+
+
+def _refuse_plain_containers(
+    snapshot: StackSnapshot, spec: Row, data: set[str], nodes: Collection[str] | None
+) -> None:
+    """Raise UsageError if a running container that belongs to no service writes to some data."""
+    for writer in snapshot.containers:
         if writer.service or not writer.is_running:
             continue
+        if nodes is not None and writer.node not in nodes:
+            continue
         common = sorted(data.intersection(writer.sources.values()))
-        if common:
-            plan.warn(
-                f"container {writer.name} on {writer.node} also writes to {', '.join(common)}"
+        contested = [source for source in common if not shares(spec, source)]
+        if contested and writer.labels.get(homes.SETTING) != homes.SHARED:
+            name = clean(writer.name)
+            raise UsageError(
+                f"nothing was changed, because service {spec['Name']} would write to "
+                f"{', '.join(contested)} beside container {name} on {writer.node}",
+                hint=f"run `provision ssh {writer.node} sudo docker stop {name}` first, or "
+                f"{_SHARE}",
             )
 
 
@@ -230,87 +301,6 @@ def require_answer(snapshot: StackSnapshot, service: str, data: list[str]) -> No
             f"on {node}, which does not answer",
             hint="run `provision status` to repair that node, and deploy again",
         )
-
-
-def _check_second_writer(plan: StackPlan, spec: Row, old: Row, common: list[str]) -> None:
-    """Refuse a service beside a database that the files do not name, or else warn.
-
-    A tool with its own image and target, such as a backup, belongs beside a database. So only a
-    service that looks like the successor of the other one can be refused.
-    """
-    snapshot = plan.snapshot
-    other = old["Name"]
-    is_in_this_stack = other in snapshot.running
-    if is_in_this_stack and snapshot.health(other).is_done:
-        return
-
-    text = f"service {spec['Name']} would write to {', '.join(common)} beside service {other}"
-    has_its_image = has_same_image(spec, old)
-    has_its_target = any(common_targets(snapshot, spec, old).values())  # Anonymous ones are "".
-    if is_in_this_stack:
-        may_be_successor = has_its_image or has_its_target
-        text += ", which is not in the files"
-        otherwise = f"otherwise keep {other} in the files, or {_SHARE}"
-        hint = f"if this is a rename, add --prune; {otherwise}"
-    else:  # The same server on the same data may belong to a renamed stack.
-        may_be_successor = has_its_image and has_its_target and homes.replicas(old) == 1
-        otherwise = f"otherwise {_SHARE}"
-        hint = f"run `provision docker service scale {other}=0` first, or {_SHARE}"
-
-    warning = text.replace("would write", "writes")
-    if not may_be_successor:
-        plan.warn(warning)
-        return
-    reason = _why_both_cannot_write(plan, spec, old, common)
-    if reason:
-        raise UsageError(f"nothing was changed, because {text}, and {reason}", hint=hint)
-    plan.warn(
-        f"{warning}; if this is a rename, {_how_to_finish_rename(snapshot, spec, old)}. A program "
-        f"that saves only from time to time, such as Redis, then loses what {spec['Name']} has "
-        f"stored meanwhile; {otherwise}"
-    )
-    if is_in_this_stack and homes.replicas(old) == 1 and not is_job(spec):
-        add_started_beside(spec, [snapshot.services[other]["ID"]])
-
-
-def _how_to_finish_rename(snapshot: StackSnapshot, new: Row, old: Row) -> str:
-    """Return how a service that runs beside its former self gets all of that one's data."""
-    remove_new = f"run `provision docker service rm {new['Name']}`, wait until it has stopped"
-    if old["Name"] not in snapshot.running:
-        stop_old = f"run `provision docker service scale {old['Name']}=0`"
-        return f"{remove_new}, {stop_old}, and deploy again"
-    if _has_anonymous_data(snapshot, old):  # Only a service that is created inherits that.
-        return f"{remove_new}, and deploy again with --prune"
-    return "deploy again with --prune"
-
-
-def _has_anonymous_data(snapshot: StackSnapshot, spec: Row) -> bool:
-    """Return whether a service has an anonymous volume that is kept, or that its update keeps."""
-    if kept_volumes(spec):
-        return True
-    for task in snapshot.containers_of(spec["Name"]):
-        for target, source in task.sources.items():
-            is_data = holds_data(spec, target) or is_above_data(spec, target)
-            if is_data and ANONYMOUS.fullmatch(source):
-                return True
-    return False
-
-
-def _why_both_cannot_write(plan: StackPlan, spec: Row, old: Row, common: list[str]) -> str:
-    """Return why an old service counts as having files open in the common data, or ""."""
-    snapshot = plan.snapshot
-    paths = open_files(plan, old, common)
-    if paths:
-        return f"{old['Name']} has files open there, such as {clean(paths[0])}"
-    if paths is not None:  # Its node says that none are open.
-        return ""
-    if plan.questions:  # The planner runs again once it has the answers.
-        return ""
-    # If the old service waits for its home, both would start at once when that node returns.
-    waits_for_home = homes.has_home(old) and possible_nodes(snapshot, old) <= set(snapshot.silent)
-    if waits_for_home or runs_same_command(spec, old):
-        return "its node does not tell whether it has files open there"
-    return ""
 
 
 def handover(
@@ -341,7 +331,29 @@ def handover(
             stopping[writer.id] = writer.service
     if not stopped and not stopping:
         return []
+    specs = snapshot.layout.specs
+    ending = [specs[name] for name in (*stopped, *stopping.values()) if name in specs]
+    longest = max(map(grace_period, ending), default=0)
+    if longest >= SWARMS_PATIENCE:  # Such a task may need all of its time.
+        timeout += longest
     return [AwaitStop(stopped, stopping, snapshot.engines, timeout)]
+
+
+def grace_period(spec: Row) -> float:
+    """Return the seconds that a service's ``stop_grace_period`` gives a task, or 0 without one."""
+    return float(container(spec).get("StopGracePeriod", 0)) / 10**9
+
+
+def must_stop_first(old: Row, new: Row) -> bool:
+    """Return whether Swarm's update could start a task beside the only writer of some data."""
+    if homes.replicas(old) != 1 or homes.replicas(new) == 0:
+        return False
+    if grace_period(old) < SWARMS_PATIENCE or homes.is_disposable(new):
+        return False
+    # A kept volume may have got its name, and the running task's files, only in this plan.
+    kept = {mount["Source"] for mount in kept_volumes(new).values()}
+    common = overlapping(written(new), {*written(old), *kept})
+    return any(not shares(new, source) for source in common)
 
 
 def _is_being_stopped(snapshot: StackSnapshot, writer: Container) -> bool:

@@ -46,14 +46,16 @@ class RecordUsage(Step):
 
 @dataclass(frozen=True)
 class LookAgain(Step):
-    """Fail if the stack's tasks no longer see files that the plan has not named.
+    """Fail if the stack's tasks no longer see files that the user has not given up.
 
     Parameters:
-        named: the nodes and sources that the plan has named.
+        named: the nodes and sources that the tasks need not see.
+        accepts_losses: the user does without the files that tasks save only as they stop.
     """
 
     before: StackSnapshot = field(repr=False)
     named: Collection[tuple[str, str]]
+    accepts_losses: bool = False
     reports_itself = True
 
     def describe(self) -> str:
@@ -81,11 +83,17 @@ class LookAgain(Step):
             *final_look.out_of_reach(before, after, changed, holders),
         ]
         late = final_look.saved_late(before, after, changed)
-        unnamed = {str(files) for files in late if (files.node, files.source) not in self.named}
-        for place in sorted(unnamed):
-            nodes.progress(
-                Notice.warning(f"files that a task has saved as it ended stay behind in {place}")
-            )
+        for files in sorted(set(late), key=str):
+            # The files of a removed service are meant to stay behind.
+            is_needed = files.service in after.specs and not self.accepts_losses
+            if is_needed:
+                unseen.append(files)
+            elif (files.node, files.source) not in self.named:
+                nodes.progress(
+                    Notice.warning(
+                        f"files that a task has saved as it ended stay behind in {files}"
+                    )
+                )
         final_look.require_none(
             [files for files in unseen if (files.node, files.source) not in self.named],
             "copy them to a safe place, or mount them again, before you deploy anything else",

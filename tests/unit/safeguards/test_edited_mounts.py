@@ -17,6 +17,13 @@ TMPFS = {"type": "tmpfs", "device": "tmpfs"}
 STILL_IN_MEMORY = "is still a tmpfs, so its files are lost whenever its containers stop"
 
 
+def accept(lab, **services):
+    """Deploy services that go on without some files, which needs the user's consent."""
+    line = lab.compose(**services)
+    lab.refuse(line, "would go on without some of its files")
+    return lab.run(f"{line} --delete-volumes")
+
+
 def put(lab, service="shop_db"):
     for task in lab.running(service):
         (task.folder("/data") / "precious").touch()
@@ -36,7 +43,7 @@ def test_a_service_stays_with_data_that_it_only_reads_from_now_on(lab, source):
     frozen = DB | {"volumes": [f"{source}:/data:ro"]}
     assert "warning: service" not in lab.deploy(db=frozen)
     lab.run("deploy stack shop --exit-on-change")
-    assert "all write" not in lab.deploy(db=frozen | EDITED | {"deploy": {"replicas": 2}})
+    assert "corrupts" not in lab.deploy(db=frozen | EDITED | {"deploy": {"replicas": 2}})
     assert sees_it(lab) == [1, 1]
     lab.run("deploy rollback shop")
     lab.run("deploy rm shop --yes")
@@ -86,18 +93,18 @@ def test_a_stopped_service_is_not_warned_of_the_copy_that_a_move_has_left(shop):
     assert sees_it(shop) == [3]
 
 
-def test_a_stopped_service_is_warned_only_once_of_a_volume_that_it_gives_up(shop):
+def test_a_stopped_service_needs_consent_only_once_to_give_up_a_volume(shop):
     put(shop)
     stopped = DB | {"deploy": {"replicas": 0}}
     shop.deploy(db=stopped)
-    assert "stays behind" in shop.deploy(db=stopped | {"volumes": ["other:/data"]})
+    assert "no longer has data" in accept(shop, db=stopped | {"volumes": ["other:/data"]})
     assert "warning: the next" not in shop.deploy(db=DB | {"volumes": ["other:/data"]})
 
 
 def test_a_reader_stays_with_the_data_that_its_writer_gives_up(shop):
     put(shop)
     shop.deploy(db=DB, viewer=FROZEN)
-    shop.deploy(db=DB | {"volumes": ["other:/data"]}, viewer=FROZEN)
+    accept(shop, db=DB | {"volumes": ["other:/data"]}, viewer=FROZEN)
     shop.run("cluster home shop_db --move --node 3 --yes")
     shop.deploy(db=DB | {"volumes": ["other:/data"]}, viewer=FROZEN | EDITED)
     shop.run("deploy stack shop --exit-on-change")
@@ -119,11 +126,11 @@ def test_another_service_can_take_over_the_writing(shop):
     ],
 )
 @pytest.mark.parametrize("before", [DB, FROZEN], ids=["writer", "reader"])
-def test_a_reader_that_cannot_stay_is_warned_and_not_refused(shop, deploy, before):
+def test_a_reader_that_cannot_stay_leaves_only_on_request(shop, deploy, before):
     put(shop)
     shop.deploy(db=before)
-    output = shop.deploy(db=FROZEN | {"deploy": deploy})
-    assert "can start without data on lab-node-2; to keep these files, undo the edit" in output
+    output = accept(shop, db=FROZEN | {"deploy": deploy})
+    assert "can start without data on lab-node-2" in output
     shop.run("deploy stack shop --exit-on-change")
     shop.deploy(db=before)
     assert sees_it(shop) == [2]

@@ -52,7 +52,7 @@ def test_constraints_cannot_take_a_service_from_its_data(shop):
     elsewhere = {"deploy": {"placement": {"constraints": ["node.role==manager"]}}}
     assert "which has its data" in shop.run(shop.compose(db=DB | elsewhere), 2)
     assert (shop.place("shop_db"), shop.starts) == (2, ["shop_db"])
-    shop.deploy(db=DB | elsewhere | {"volumes": ["new:/data"]})
+    shop.run(shop.compose(db=DB | elsewhere | {"volumes": ["new:/data"]}) + " --delete-volumes")
     assert [task.machine.index for task in shop.running()] == [1]
 
 

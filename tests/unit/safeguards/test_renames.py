@@ -8,10 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from provision.stacks.planning import writers
+from provision.stacks.specs import add_started_beside
 from tests.simulator.containers import Container
 
 REDIS = {"image": "redis:7", "volumes": ["data:/data"], "environment": {"CLOSES_FILES": "yes"}}
 CHANGED = REDIS | {"command": "redis-server --maxmemory 64mb"}
+PRUNE = "deploy stack shop --prune --delete-volumes"
+RENAME = "if this is a rename, add --prune"
 
 
 @pytest.fixture
@@ -33,13 +37,24 @@ def memory(lab, monkeypatch):
     return keys
 
 
+def start_beside(lab, **services):
+    """Start a service beside shop_redis as 0.8.0 does, which labels it and warns."""
+
+    def label(plan, spec, *_):
+        add_started_beside(spec, [plan.snapshot.services["shop_redis"]["ID"]])
+        return []
+
+    with pytest.MonkeyPatch.context() as earlier_release:
+        earlier_release.setattr(writers, "in_the_way", label)
+        lab.deploy(**services)
+
+
 @pytest.fixture
 def both(lab, memory):
     """Return a swarm in which shop_sessions has started beside shop_redis. Each has one key."""
     lab.deploy(redis=REDIS)
     memory["shop_redis"].add("old")
-    output = lab.deploy(sessions=CHANGED)
-    assert re.search("warning: .*again with --prune.*loses what shop_sessions has stored", output)
+    start_beside(lab, sessions=CHANGED)
     memory["shop_sessions"].add("new")
     return lab
 
@@ -50,10 +65,18 @@ def from_file(lab, file, **services):
     return f"{line} -c {file}"
 
 
+def test_a_renamed_and_changed_service_starts_only_after_the_old_one(lab, memory):
+    lab.deploy(redis=REDIS)
+    memory["shop_redis"].add("old")
+    lab.refuse(lab.compose(sessions=CHANGED), RENAME)
+    lab.run("deploy stack shop --prune")
+    assert (memory["shop_sessions"], lab.overlaps) == ({"old"}, [])
+
+
 def test_prune_gives_the_new_service_what_the_old_one_saves_and_keeps_a_copy(both, memory):
     both.run("deploy stack shop --exit-on-change")
-    output = both.run("deploy stack shop --prune")
-    assert "replaces what shop_sessions has saved" in output
+    both.refuse("deploy stack shop --prune", "replaces what service shop_sessions has saved")
+    output = both.run(PRUNE)
     assert (both.swarm.names("services"), memory["shop_sessions"]) == (["shop_sessions"], {"old"})
     folder = re.search(r"has saved last on lab-node-1 to (\S+)", output)[1]
     assert Path(folder, "dump").read_text() == "new"
@@ -63,24 +86,24 @@ def test_prune_gives_the_new_service_what_the_old_one_saves_and_keeps_a_copy(bot
 @pytest.mark.parametrize("event", ["GET /services/shop_sessions", "set_aside", "DELETE /services"])
 def test_an_interrupted_prune_keeps_the_order(both, memory, event):
     with both.at(event):
-        assert both.attempt("deploy stack shop --prune")[0]
-    both.run("deploy stack shop --prune")
+        assert both.attempt(PRUNE)[0]
+    both.run(PRUNE)
     assert (len(both.running()), memory["shop_sessions"]) == (1, {"old"})
     assert "dump" in both[1].renamed_rows("data")
 
 
 def test_the_order_outlasts_updates_of_the_new_service(both, memory):
     both.deploy(sessions=CHANGED | {"hostname": "other"})
-    both.run("deploy stack shop --prune")
+    both.run(PRUNE)
     assert memory["shop_sessions"] == {"old"}
 
 
 def test_removing_the_stack_keeps_what_the_old_service_saves(lab, memory):
     lab.deploy(redis=REDIS)
     memory["shop_redis"].add("old")
-    lab.deploy(cache=CHANGED | {"stop_grace_period": "20s"})
+    start_beside(lab, cache=CHANGED | {"stop_grace_period": "20s"})
     lab.running("shop_cache")[0].stop_seconds = 15
-    lab.run("deploy rm shop --yes")
+    lab.run("deploy rm shop --yes --delete-volumes")
     lab.deploy(cache=CHANGED)
     assert memory["shop_cache"] == {"old"}
 
@@ -96,7 +119,7 @@ def test_prune_restarts_no_service_that_was_meant_to_share_the_data(lab, is_labe
     label = {"deploy": {"labels": {"provision.data": "shared"}}}
     worker = CHANGED | label if is_labeled else CHANGED
     lab.deploy(web=REDIS)
-    lab.deploy(worker=CHANGED, **{} if is_labeled else {"web": REDIS})
+    lab.deploy(worker=worker, **{} if is_labeled else {"web": REDIS})
     tasks = lab.running("shop_worker")
     lab.run(f"{lab.compose(worker=worker)} --prune")
     lab.sleep(10)
@@ -119,7 +142,7 @@ def follow(lab, output):
 def test_the_hint_for_a_renamed_stack_keeps_what_the_old_service_saves(lab, memory):
     lab.deploy(redis=REDIS)
     memory["shop_redis"].add("old")
-    follow(lab, lab.deploy("store", redis=REDIS))
+    follow(lab, lab.run(lab.compose("store", redis=REDIS), 2))
     lab.deploy("store", redis=REDIS)
     assert memory["store_redis"] == {"old"}
 
@@ -128,7 +151,7 @@ def test_the_hint_gives_the_new_service_the_anonymous_volumes_too(lab):
     volumes = {"volumes": ["data:/data", "/state"]}
     lab.deploy(redis=REDIS | volumes)
     (lab.running()[0].folder("/state") / "precious").touch()
-    follow(lab, lab.deploy(sessions=CHANGED | volumes))
+    lab.refuse(lab.compose(sessions=CHANGED | volumes), RENAME)
     lab.run("deploy stack shop --prune")
     (task,) = lab.running()
     assert (task.folder("/state") / "precious").exists()
@@ -158,26 +181,25 @@ def test_a_copy_of_a_file_replaces_only_a_service_with_a_lock_file(lab, name, co
     lab.run(from_file(lab, "before.yml", redis=REDIS))
     (task,) = lab.running()
     (task.folder("/data") / name).write_text(content)
-    output = lab.run(from_file(lab, "after.yml", cache=REDIS))
+    output = lab.run(from_file(lab, "after.yml", cache=REDIS), 0 if is_replaced else 2)
     assert ("shop_redis" not in lab.swarm.names("services")) == is_replaced
     assert ("if this is a rename" not in output) == is_replaced
 
 
-def test_a_folder_that_cannot_be_searched_for_lock_files_stops_no_deployment(lab, monkeypatch):
+def test_a_folder_that_cannot_be_searched_for_lock_files_proves_no_rename(lab, monkeypatch):
     def refuse(lab, machine, sources):
         raise PermissionError(13, "Permission denied")
 
     monkeypatch.setattr("tests.simulator.agent_lock_files.find", refuse)
     lab.run(from_file(lab, "before.yml", redis=REDIS))
-    assert "if this is a rename" in lab.run(from_file(lab, "after.yml", cache=REDIS))
+    lab.refuse(from_file(lab, "after.yml", cache=REDIS), RENAME)
 
 
 def test_a_service_stays_while_one_of_its_files_exists(lab):
     Path("extra.yml").write_text("services: {}")
     lab.run(from_file(lab, "before.yml", redis=REDIS) + " -c extra.yml")
     Path("extra.yml").unlink()
-    lab.run(from_file(lab, "after.yml", cache=REDIS))
-    assert lab.swarm.names("services") == ["shop_cache", "shop_redis"]
+    lab.refuse(from_file(lab, "after.yml", cache=REDIS), RENAME)
 
 
 @pytest.mark.parametrize(
@@ -188,23 +210,25 @@ def test_a_service_stays_while_one_of_its_files_exists(lab):
         {"deploy": {"labels": {"route": "green"}}},
         {"environment": REDIS["environment"] | {"ROLE": "green"}},
         {"volumes": ["data:/data", "more:/more"]},
-        {"labels": {"provision.data": "shared"}},
     ],
     ids=str,
 )
 def test_a_second_file_with_another_purpose_removes_nothing(lab, difference):
     lab.run(from_file(lab, "blue.yml", blue=REDIS))
     Path("blue.yml").unlink()
-    lab.run(from_file(lab, "green.yml", green=REDIS | difference))
+    lab.refuse(from_file(lab, "green.yml", green=REDIS | difference), RENAME)
+    shared = {"labels": {"provision.data": "shared"}}
+    lab.run(from_file(lab, "green.yml", green=REDIS | difference | shared))
     assert lab.swarm.names("services") == ["shop_blue", "shop_green"]
 
 
 @pytest.mark.parametrize("replicas", [0, 2])
 def test_a_second_file_replaces_only_a_single_running_replica(lab, replicas):
-    for name in ("blue", "green"):
-        lab.run(from_file(lab, f"{name}.yml", **{name: REDIS | {"deploy": {"replicas": replicas}}}))
-        Path(f"{name}.yml").unlink()
-    assert lab.swarm.names("services") == ["shop_blue", "shop_green"]
+    service = REDIS | {"deploy": {"replicas": replicas}}
+    lab.run(from_file(lab, "blue.yml", blue=service))
+    Path("blue.yml").unlink()
+    lab.run(from_file(lab, "green.yml", green=service), 2 if replicas else 0)
+    assert "shop_blue" in lab.swarm.names("services")
 
 
 @pytest.mark.parametrize("name", ["redis", "cache"])
@@ -230,7 +254,7 @@ def test_the_hint_also_covers_a_volume_of_the_image_that_has_no_name_yet(lab):
     lab.push("redis:7", "first /data/inner")
     lab.deploy(redis=REDIS | {"labels": {"provision.data": "disposable"}})
     (lab.running()[0].folder("/data/inner") / "precious").touch()
-    follow(lab, lab.deploy(sessions=CHANGED))
+    lab.refuse(lab.compose(sessions=CHANGED), RENAME)
     lab.run("deploy stack shop --prune")
     (task,) = lab.running()
     assert (task.folder("/data/inner") / "precious").exists()
@@ -240,14 +264,14 @@ def test_a_new_service_with_a_further_volume_joins_the_home_of_moved_data(lab):
     lab.deploy(redis=REDIS)
     lab.run("cluster home shop_redis --move --node 2")
     lab.write()
-    assert "if this is a rename" in lab.deploy(sessions=CHANGED | {"volumes": ["data:/data", "/a"]})
+    lab.deploy(redis=REDIS, sessions=CHANGED | {"volumes": ["data:/data", "/a"]})
     assert [task.machine.index for task in lab.running()] == [2, 2]
 
 
-def test_no_warning_advises_a_named_volume_that_the_file_already_has(lab):
+def test_no_hint_advises_a_named_volume_that_the_file_already_has(lab):
     replicas = {"deploy": {"replicas": 2}}
     lab.deploy(redis=REDIS | replicas | {"volumes": ["/data"]})
-    output = lab.deploy(redis=REDIS | replicas)
+    output = lab.run(lab.compose(redis=REDIS | replicas), 2)
     assert "in /data are lost" in output
     assert "mount a named volume" not in output
 
@@ -263,27 +287,21 @@ def test_the_hint_to_choose_among_the_copies_of_replicas_stops_them_first(lab):
     assert [task.machine for task in lab.running()] == [node]
 
 
-def test_a_rollback_to_an_unfinished_rename_says_how_to_undo_it(both, memory):
-    both.run("deploy stack shop --prune")
-    memory["shop_sessions"].add("later")
-    output = both.run("deploy rollback shop")
-    assert "shop_redis comes back beside service shop_sessions, and both write to data" in output
-    assert "comes back" not in both.run(re.search("`provision --cluster lab (.*?)`", output)[1])
-    both.sleep(10)
-    both.deploy(sessions=CHANGED | {"hostname": "other"})
-    assert memory["shop_sessions"] == {"old", "later"}
+def test_a_rollback_to_an_unfinished_rename_is_refused(both):
+    both.run(PRUNE)
+    both.refuse("deploy rollback shop", "shop_redis would come back beside service shop_sessions")
+    both.run("deploy rollback shop --to 1")
+    assert both.swarm.names("services") == ["shop_redis"]
 
 
-def bring_back_new_name(lab):
+def bring_back_new_name(lab, code=0):
     """Remove shop_sessions, and return the output of a rollback to the release with both names."""
     follow(lab, "`provision --cluster lab docker service rm shop_sessions`")
-    return lab.run("deploy rollback shop --to 2")
+    return lab.run("deploy rollback shop --to 2", code)
 
 
-def test_a_rollback_that_brings_back_the_new_name_says_how_to_undo_it(both):
-    output = bring_back_new_name(both)
-    assert "shop_sessions comes back beside service shop_redis, and both write to data" in output
-    assert "comes back" not in both.run(re.search("`provision --cluster lab (.*?)`", output)[1])
+def test_a_rollback_that_brings_back_the_new_name_is_refused(both):
+    assert "shop_sessions would come back beside service shop_redis" in bring_back_new_name(both, 2)
     assert both.swarm.names("services") == ["shop_redis"]
 
 
@@ -293,28 +311,16 @@ def test_only_the_release_of_an_unfinished_rename_has_the_second_format(both):
     assert sorted(formats) == ["1", "2"]
 
 
-def test_without_an_earlier_release_that_hint_removes_the_new_name(both):
-    both.run("deploy prune --keep 1 shop --yes")
-    follow(both, bring_back_new_name(both))
-    assert both.swarm.names("services") == ["shop_redis"]
-
-
-def test_prune_keeps_the_order_after_a_rollback_has_brought_back_the_new_name(both, memory):
-    bring_back_new_name(both)
-    both.run("deploy stack shop --prune")
-    assert memory["shop_sessions"] == {"old"}
-
-
-def test_a_rollback_brings_back_a_worker_that_was_added_later_without_a_warning(lab):
+def test_a_rollback_brings_back_a_worker_that_was_added_later(lab):
     lab.deploy(redis=REDIS)
     lab.deploy(redis=REDIS, sessions=CHANGED)
-    assert "comes back" not in bring_back_new_name(lab)
+    assert "Created service shop_sessions" in bring_back_new_name(lab)
 
 
-def test_a_rollback_brings_back_a_second_service_of_the_files_without_a_warning(lab):
+def test_a_rollback_brings_back_a_second_service_of_the_files(lab):
     lab.deploy(redis=REDIS, sessions=CHANGED)
     lab.run(f"{lab.compose(sessions=CHANGED)} --prune")
-    assert "comes back" not in lab.run("deploy rollback shop")
+    assert "Created service shop_redis" in lab.run("deploy rollback shop")
 
 
 def test_the_copy_that_is_chosen_for_the_new_name_of_a_global_service_counts(lab):

@@ -1,4 +1,4 @@
-"""An edit abandons data or gives it a second writer only if the file says so, and names it."""
+"""An edit abandons data or gives it a second writer only if the user says so."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from tests.simulator.lab import DB
 FOLDER = "/srv/provision-stacks/shop/data"
 IN_FOLDER = DB | {"volumes": ["./data:/data"]}
 ANONYMOUS = DB | {"volumes": ["/data"]}
+SHARED = {"labels": {"provision.data": "shared"}}
 
 
 @pytest.fixture
@@ -24,6 +25,15 @@ def check_out(tmp_path, monkeypatch):
         monkeypatch.chdir(tmp_path / name)
 
     return check_out
+
+
+def accept(lab, *arguments, **services):
+    """Deploy services that go on without some files, which needs the user's consent."""
+    line = lab.compose(*arguments, **services)
+    lab.refuse(line, "would go on without some of its files")
+    output = lab.run(f"{line} --delete-volumes")
+    lab.write()
+    return output
 
 
 def files(lab, service="shop_db", target="/data"):
@@ -60,15 +70,16 @@ def test_two_services_swap_their_data_without_sharing_it(lab):
     first, second = DB, DB | {"volumes": ["other:/data"]}
     lab.deploy(a=first, b=second)
     places = lab.place("shop_a"), lab.place("shop_b")
-    assert "no longer has data at /data" in lab.deploy(a=second, b=first)
+    assert "shop_a no longer has data" in accept(lab, a=second, b=first)
     assert ((lab.place("shop_b"), lab.place("shop_a")), lab.overlaps) == (places, [])
 
 
-def test_a_writer_that_the_files_do_not_name_is_refused_or_named(shop):
+def test_a_writer_that_the_files_do_not_name_is_refused_without_a_label(shop):
     tool = {"image": "tool:1", "volumes": ["data:/backup"]}
     shop.refuse(shop.compose(tool=tool | {"volumes": ["data:/data"]}), "not in the files")
-    shop.refuse(shop.compose("renamed", db=DB), "has files open")
-    assert "beside service shop_db" in shop.deploy("backups", tool=tool)
+    shop.refuse(shop.compose("renamed", db=DB), "beside service shop_db")
+    shop.refuse(shop.compose("backups", tool=tool), "beside service shop_db")
+    shop.deploy("backups", tool=tool | SHARED)
     shop.deploy(db=DB | {"profiles": ["off"]}, worker=DB)
     assert shop.place("shop_db") == shop.place("shop_worker") == shop.place("backups_tool")
 
@@ -90,7 +101,7 @@ def test_more_replicas_stay_with_the_data_until_it_is_disposable(shop):
     scaled = DB | {"deploy": {"replicas": 3}}
     port = {"ports": [{"target": 80, "published": 80, "mode": "host"}]}
     shop.refuse(shop.compose(db=scaled | port), "does not allow")
-    assert "all write to it" in shop.deploy(db=scaled)
+    shop.deploy(db=scaled | SHARED)
     assert [task.machine.index for task in shop.running()] == [2, 2, 2]
     assert "loses its home" in shop.deploy(db=scaled | {"labels": {"provision.data": "disposable"}})
 
@@ -99,25 +110,25 @@ def test_a_misspelled_label_is_refused_on_any_service(lab):
     lab.refuse(lab.compose(db=ANONYMOUS | {"labels": {"provision.data": "temporary"}}), "unknown")
 
 
-def test_data_that_an_edit_leaves_or_hides_is_named(shop):
-    assert "data of service shop_db stays behind on lab-node-2" in shop.deploy(
-        db=DB | {"volumes": ["new:/data"]}
-    )
-    assert "no longer sees what new has at /data/x" in shop.deploy(
-        db=DB | {"volumes": ["new:/data", "inner:/data/x"]}
-    )
-    shop.deploy(db=DB)
+def test_data_that_an_edit_leaves_is_there_when_it_is_mounted_again(shop):
+    accept(shop, db=DB | {"volumes": ["new:/data"]})
+    accept(shop, db=DB)
     assert shop.place("shop_db") == 2
-    shop.deploy(db=IN_FOLDER)
-    assert f"stays in {FOLDER}" in shop.deploy("renamed", db=IN_FOLDER)
+
+
+def test_a_stack_under_a_new_name_starts_empty_only_beside_the_old_one_or_on_request(lab):
+    lab.deploy(db=IN_FOLDER)
+    assert f"stays in {FOLDER}" in lab.run(lab.compose("staging", db=IN_FOLDER) + " --check")
+    lab.run("deploy rm shop --yes")
+    assert f"stays in {FOLDER}" in accept(lab, "renamed", db=IN_FOLDER)
 
 
 @pytest.mark.parametrize(
     "edit",
     [
         {"db": ANONYMOUS | {"environment": {"A": "b"}}},
-        {"db": ANONYMOUS | {"deploy": {"replicas": 2}}},
-        {"db": DB | {"deploy": {"replicas": 2}}},
+        {"db": ANONYMOUS | SHARED | {"deploy": {"replicas": 2}}},
+        {"db": DB | SHARED | {"deploy": {"replicas": 2}}},
         {"postgres": ANONYMOUS},
     ],
 )
@@ -143,7 +154,7 @@ def test_swarms_own_rollback_finds_the_files_of_a_formerly_anonymous_volume(lab)
 def test_an_anonymous_volume_outlasts_its_mount(lab):
     lab.create_service("shop_db", "")
     (lab.running()[0].folder("/data") / "precious").touch()
-    assert "stay behind in volume" in lab.deploy(db={"image": "db:1"})
+    assert "stay behind in volume" in accept(lab, db={"image": "db:1"})
     lab.run("deploy rm shop --yes")
     lab.sleep(10)
     assert list(lab[3].root.rglob("precious"))
@@ -156,7 +167,10 @@ def test_the_volume_of_a_removed_service_follows_its_outer_one_or_is_named(lab, 
     lab.deploy(db=service)
     (lab.running()[0].folder("/data/inner") / "precious").touch()
     lab.run("deploy rm shop --yes")
-    assert ("mount the volume shop_db_data-inner" in lab.deploy(postgres=service)) != is_nested
+    if is_nested:
+        lab.deploy(postgres=service)
+    else:
+        assert "in volume shop_db_data-inner" in accept(lab, postgres=service)
     assert ("precious" in files(lab, "shop_postgres", "/data/inner")) == is_nested
 
 
@@ -169,15 +183,15 @@ def test_an_interrupted_rename_can_be_undone_after_it_has_kept_a_volume(lab):
     assert "precious" in files(lab)
 
 
-def test_only_the_volumes_of_an_image_below_data_are_kept(lab):
+def test_the_volumes_of_an_image_are_kept_unless_they_are_scratch(lab):
     lab.registry["db:1"].append("first /data/inner /cache")
     service = DB | {"volumes": ["data:/data", "/app/node_modules"]}
-    assert "new volume for /cache of shop_db;" in lab.deploy(db=service)
+    assert "keeps /cache in volume" in lab.deploy(db=service)
     targets = ("/data/inner", "/cache", "/app/node_modules")
     for target in targets:
         (lab.running()[0].folder(target) / "mark").touch()
     assert "new volume" not in lab.deploy(db=service | {"environment": {"A": "b"}})
-    assert ["mark" in files(lab, target=target) for target in targets] == [True, False, False]
+    assert ["mark" in files(lab, target=target) for target in targets] == [True, True, False]
 
 
 @pytest.mark.parametrize("is_earlier", [False, True])
@@ -229,14 +243,14 @@ def test_the_clients_of_a_service_with_a_new_address_are_named(lab):
 
 
 def test_a_service_waits_for_the_data_that_an_earlier_update_gives_up(shop):
-    shop.deploy(db={"image": "db:1"}, heir=DB)
+    accept(shop, db={"image": "db:1"}, heir=DB)
     assert (shop.place("shop_heir"), shop.overlaps) == (2, [])
 
 
 def test_the_old_version_does_not_follow_its_home_to_other_data(shop):
     shop[3].put("other", "row")
     shop.running()[0].stop_seconds = 0
-    shop.deploy(db=DB | {"volumes": ["other:/data"]})
+    accept(shop, db=DB | {"volumes": ["other:/data"]})
     assert "row" in files(shop)
     assert not shop[3].path("data").exists()
 
@@ -267,7 +281,7 @@ def test_an_anonymous_volume_outlasts_its_service_and_overwrites_nothing(lab, is
     (lab.running()[0].folder("/data") / "precious").touch()
     lab[3].put("data", "precious")
     if not is_removed:
-        assert "stay behind" in lab.deploy(db=DB)
+        assert "stay behind" in accept(lab, db=DB)
     lab.run("deploy rm shop --yes")
     lab.sleep(10)
     assert not lab[3].containers
@@ -290,7 +304,7 @@ def test_the_project_is_still_sent_when_a_node_has_its_data_folder(lab):
 
 def test_sent_files_that_a_checkout_lacks_do_not_become_empty_data(lab, check_out):
     check_out()
-    lab.deploy(db=IN_FOLDER)
+    lab.deploy(db=DB | {"volumes": ["./data:/data:ro"]})
     Path("data").rename("elsewhere")
     lab.refuse(lab.compose(db=IN_FOLDER), "does not exist", 4)
 
@@ -312,7 +326,8 @@ def test_a_finished_job_stays_as_it_is_and_runs_beside_its_data_after_an_edit(sh
 
 def test_first_contents_are_refused_around_existing_data(lab):
     app = DB | {"volumes": [".:/app", "./data:/app/data"]}
-    assert "provision.seed" not in lab.deploy(app=app)
+    assert "provision.seed" not in lab.run(lab.compose(app=app), 4)
+    lab.deploy(app=DB | {"volumes": [".:/app:ro", "./data:/app/data"]})
     lab.refuse(lab.compose(app=app | {"labels": {"provision.seed": "/app"}}), "data below", 4)
 
 
@@ -322,7 +337,7 @@ def test_a_rollback_finds_the_files_that_its_release_had_in_a_volume_of_the_imag
     lab.create_service("shop_db")
     (lab.running()[0].folder("/data") / "precious").touch()
     lab.deploy(db=DB | {"volumes": volumes, "environment": {"A": "b"}})
-    assert ("precious" in files(lab)) == bool(volumes)
+    assert "precious" in files(lab)
     lab.run("deploy rollback shop")
     assert "precious" in files(lab)
 

@@ -9,6 +9,7 @@ from provision.access.usage import Usage
 from provision.stacks.planning import usage
 from provision.stacks.planning.left_behind import Outcome, name_unseen_files, name_unused_data
 from provision.stacks.planning.volumes import kept_name
+from provision.stacks.snapshot import AskFiles, AskIsEmpty, AskIsUntouched
 from tests.unit.plain_swarm import ANONYMOUS, DISPOSABLE, FOLDERS, PlainSwarm, spec
 
 ONCE = {"RestartPolicy": {"Condition": "none"}}
@@ -27,51 +28,89 @@ def by_name(specs):
     return {spec["Name"]: spec for spec in specs}
 
 
+def lines(plan):
+    return [*plan.notes, *(f"loss: {problem}" for problem in plan.losses)]
+
+
+def unused(swarm, *specs, replaced=(), answers=()):
+    plan, after = swarm.plan(answers=dict(answers)), by_name(specs)
+    name_unused_data(plan, Outcome(after, {}, dict.fromkeys(after, "a"), {}), replaced)
+    return plan
+
+
+NO_LONGER = "loss: service st_db no longer has v on a at /d"
+
+
 @pytest.mark.parametrize(
     ("swarm", "after", "note", "is_left"),
     [
         (running(), [db("v:/d")], "", False),
         (running(), [], "note: v of service st_db stays behind on a,", True),
-        (running(), [db("w:/d")], "warning: v of service st_db stays behind on a,", True),
-        (running(), [db("v:/x")], "warning: service st_db no longer has v at /d", False),
-        (
-            running(),
-            [db(), spec("st_web", "v:/d:ro")],
-            "warning: service st_db no longer has v",
-            True,
-        ),
-        (running(), [db("v:/d", "w:/d/in", "x:/x")], "no longer sees what v has at /d/in", False),
+        (running(), [spec("st_web")], "warning: v of service st_db stays behind on a,", True),
+        (running(), [db("w:/d")], NO_LONGER, True),
+        (running(), [db("w:/d", labels=DISPOSABLE)], "warning: v of service st_db stays", True),
+        (running(), [db("v:/x")], NO_LONGER, True),
+        (running(), [db(), spec("st_web", "v:/d:ro")], NO_LONGER, True),
+        (running(), [db("v:/d", "w:/d/in")], "loss: service st_db no longer sees what v", False),
+        (running(), [db("v:/d", "w:/d/in:ro")], "warning: service st_db no longer sees", False),
+        (running(), [db("v:/d", "w:/d/new")], "", False),
         (running(), [db("v:/d", "x:/x")], "", False),
         (running(), [db("v:/d", f"{kept_name('st_db', '/d/in')}:/d/in")], "", False),
         (running("v:/d:ro"), [db("v:/x")], "", False),
         (running().put("a", "v", is_empty=True), [db("v:/x")], "", False),
         (running().put("a", "v", is_empty=True), [db()], "", False),
-        (running().silence("a"), [db()], "stays behind on a,", True),
-        (running().silence("c"), [db()], "stays behind on a,", True),
+        (running().silence("a"), [db()], NO_LONGER, True),
+        (running().silence("c"), [db()], NO_LONGER, True),
     ],
 )
-def test_data_that_is_no_longer_mounted_or_is_displaced_is_named(swarm, after, note, is_left):
-    plan = swarm.plan()
-    name_unused_data(plan, by_name(after), {})
-    assert [note in line for line in plan.notes] == [True] * bool(note)
+def test_data_that_a_service_no_longer_finds_is_a_loss(swarm, after, note, is_left):
+    plan = unused(swarm, *after, answers={AskIsEmpty("a", "/volumes/v/new"): True})
+    assert [note in line for line in lines(plan)] == [True] * bool(note)
     assert plan.left_behind == ({("a", "v")} if is_left else set())
 
 
+def removed():
+    return PlainSwarm().record("old_db", "a", "old_v")
+
+
 @pytest.mark.parametrize(
-    ("swarm", "source", "is_named"),
+    ("swarm", "source", "kind"),
     [
-        (PlainSwarm().record("old_db", "a", "old_v"), "st_v", True),
-        (PlainSwarm().record("old_db", "a", f"{FOLDERS}/old/d"), f"{FOLDERS}/st/d", True),
-        (PlainSwarm().record("old_db", "a", "old_v").put("b", "st_v"), "st_v", False),
-        (PlainSwarm().record("old_db", "a", "old_v", is_empty=True), "st_v", False),
-        (PlainSwarm().record("old_db", "a", "old_w").put("a", "old_v"), "st_v", False),
-        (PlainSwarm().record("old", "a", "old_v"), "st_v", False),
+        (removed(), "st_v", "loss"),
+        (removed().run(spec("old_db", "old_v:/d", replicas=0)), "st_v", "loss"),
+        (removed().run(spec("old_db", "old_v:/d")), "st_v", "note"),
+        (removed().record("old_mail", "a", "old_mail"), "st_v", "note"),
+        (PlainSwarm().record("old_db", "a", f"{FOLDERS}/old/d"), f"{FOLDERS}/st/d", "loss"),
+        (removed().put("b", "st_v"), "st_v", ""),
+        (PlainSwarm().record("old_db", "a", "old_v", is_empty=True), "st_v", ""),
+        (PlainSwarm().record("old_db", "a", "old_w").put("a", "old_v"), "st_v", ""),
+        (PlainSwarm().record("old", "a", "old_v"), "st_v", ""),
     ],
 )
-def test_a_new_stack_is_told_of_its_data_under_another_stacks_name(swarm, source, is_named):
-    plan = swarm.plan()
-    name_unused_data(plan, {"st_db": db(f"{source}:/d")}, {})
-    assert ["starts with an empty" in note for note in plan.notes] == [True] * is_named
+def test_a_new_stack_loses_the_data_of_an_ended_one_with_the_same_services(swarm, source, kind):
+    start = f"{kind}: service st_db starts with an empty"
+    told = lines(unused(swarm, db(f"{source}:/d")))
+    assert [line.startswith(start) for line in told] == [True] * bool(kind)
+
+
+@pytest.mark.parametrize(
+    ("mounted", "is_loss"), [(["w:/d"], True), (["v:/d"], False), (["v:/d", "w:/w"], False)]
+)
+def test_a_removed_service_does_not_return_with_a_new_volume_in_place_of_its_own(mounted, is_loss):
+    assert bool(unused(PlainSwarm().record("st_db", "a", "v"), db(*mounted)).losses) == is_loss
+
+
+@pytest.mark.parametrize(
+    ("new", "is_loss"),
+    [
+        (spec("st_new", "w:/d"), True),
+        (spec("st_new", "w:/d", Image="other"), False),
+        (spec("st_new", "w:/x"), False),
+        (spec("st_new", "w:/d", "v:/old"), False),
+    ],
+)
+def test_a_service_that_is_renamed_together_with_its_volume_is_a_loss(new, is_loss):
+    assert bool(unused(running(), new, replaced=["st_db"]).losses) == is_loss
 
 
 def unseen(swarm, *specs, nodes=None, restarted=("st_db",), rescued=(), named=()):
@@ -79,26 +118,34 @@ def unseen(swarm, *specs, nodes=None, restarted=("st_db",), rescued=(), named=()
     plan.left_behind.update(named)
     plan.diff = dict.fromkeys(restarted, ())
     next_nodes = {spec["Name"]: nodes for spec in specs if nodes}
-    name_unseen_files(plan, Outcome(by_name(specs), {}, next_nodes, dict(rescued), restarted))
-    assert plan.left_behind or not plan.notes
-    return "\n".join(plan.notes)
+    name_unseen_files(plan, Outcome(by_name(specs), {}, next_nodes, dict(rescued), (), restarted))
+    assert plan.left_behind or not lines(plan)
+    return "\n".join(lines(plan))
 
 
 UNCHANGED = {"restarted": ()}
+START_FIRST = {"UpdateConfig": {"Order": "start-first"}}
+SCALED_TO_ZERO = PlainSwarm().run(db("v:/d", replicas=0)).put("a", "v")
 
 
 @pytest.mark.parametrize(
     ("swarm", "after", "options", "warning"),
     [
         (running(), [db("v:/d")], {"nodes": "a"}, ""),
-        (running(), [db("v:/d")], {"nodes": "ab"}, "may start without the files that v has on a"),
-        (running(), [db("v:/d")], {"nodes": "b"}, "because it may no longer run there"),
-        (running(), [db("v:/d")], {"nodes": "b", **UNCHANGED}, "may no longer run there"),
+        (running(), [db("v:/d")], {"nodes": "ab"}, "loss: the next tasks of service st_db may"),
+        (running(), [db("v:/d", replicas=2)], {"nodes": "ab"}, ""),
+        (running(), [db("v:/d", replicas=2)], {"nodes": "abc"}, "loss: the next tasks"),
+        (running(), [db("v:/d", replicas=2, top=START_FIRST)], {"nodes": "ab"}, "loss: the next"),
+        (running(), [db("v:/d", replicas=0)], {"nodes": "ab"}, ""),
+        (SCALED_TO_ZERO, [db("v:/d", replicas=2)], {"nodes": "abc"}, "loss: the next tasks"),
+        (SCALED_TO_ZERO, [db("v:/d", replicas=2)], {"nodes": "ab"}, ""),
+        (running(), [db("v:/d")], {"nodes": "b"}, "loss: service st_db starts without the files"),
+        (running(), [db("v:/d")], {"nodes": "b", **UNCHANGED}, "warning: service st_db starts"),
         (running(), [db("v:/d")], {"nodes": "ab", **UNCHANGED}, ""),
         (running(), [db("v:/d")], UNCHANGED, ""),
         (running(state="complete", task=ONCE), [db("v:/d")], {"nodes": "b", **UNCHANGED}, ""),
         (running(state="failed"), [db("v:/d")], {"nodes": "b", **UNCHANGED}, "may no longer run"),
-        (running().run(db("w:/d")), [db("w:/d")], {"nodes": "a", **UNCHANGED}, "may start without"),
+        (running().run(db("w:/d")), [db("w:/d")], {"nodes": "a", **UNCHANGED}, "no longer has"),
         (running(), [db("v:/d", replicas="Global")], {"nodes": "ab"}, ""),
         (running(), [db("v:/d", replicas="ReplicatedJob")], {"nodes": "ab"}, "may start without"),
         (running(), [db("v:/d", labels=DISPOSABLE)], {"nodes": "b"}, ""),
@@ -109,7 +156,7 @@ UNCHANGED = {"restarted": ()}
         (running(), [], {"named": [("b", "v")]}, "is removed"),
         (running(), [spec("st_web", "v:/d:ro")], {"nodes": "a"}, ""),
         (running(), [spec("st_web", "v:/d", replicas=0)], {"nodes": "a"}, "is removed"),
-        (running(), [db(), spec("st_web", "v:/d")], {"nodes": "a"}, "may start without"),
+        (running(), [db(), spec("st_web", "v:/d")], {"nodes": "a"}, "loss: service st_db no"),
         (running().run(spec("st_web", "v:/d:ro"), "a"), [spec("st_web", "v:/d:ro")], {}, ""),
         (
             running().run(spec("st_web", "v:/d:ro"), "b"),
@@ -119,7 +166,7 @@ UNCHANGED = {"restarted": ()}
         ),
         (running(":/tmp"), [], {}, ""),
         (running("v:/tmp"), [], {}, "is removed"),
-        (running(":/d"), [db(":/d")], {"nodes": "a"}, "an anonymous volume; if they are data"),
+        (running(":/d"), [db(":/d")], {"nodes": "a"}, "loss: the files that service st_db has"),
         (running(f"{ANONYMOUS}:/d"), [], {}, "is removed"),
         (running(":/d"), [db("k:/d")], {"nodes": "a", "rescued": {ANONYMOUS: "k"}}, ""),
         (running(":/d"), [], {"rescued": {ANONYMOUS: "k"}}, "the files that k has on a stay"),
@@ -128,6 +175,20 @@ UNCHANGED = {"restarted": ()}
 def test_files_are_named_unless_a_task_is_certain_to_see_them(swarm, after, options, warning):
     notes = unseen(swarm, *after, **options)
     assert warning in notes and bool(notes) == bool(warning)
+
+
+@pytest.mark.parametrize(
+    ("is_filled", "is_untouched"), [(True, True), (True, False), (True, None), (False, True)]
+)
+def test_the_untouched_files_of_an_image_are_no_loss(is_filled, is_untouched):
+    answers = {
+        AskFiles("id", "/d"): is_filled,
+        AskIsUntouched("a", "task0", ANONYMOUS): is_untouched,
+    }
+    plan = running(":/d").plan(answers=answers)
+    plan.diff["st_db"] = {}
+    name_unseen_files(plan, Outcome(by_name([db(":/d")]), {}, {}, {}, restarted=["st_db"]))
+    assert bool(plan.losses) != bool(is_filled and is_untouched)
 
 
 def test_a_source_inside_a_named_one_is_expected_by_the_final_look_too():

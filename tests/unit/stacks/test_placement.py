@@ -14,10 +14,12 @@ from provision.stacks.planning.node_choice import choose, keeps_data
 from provision.stacks.planning.placement import Placement
 from provision.stacks.planning.volumes import kept_name
 from provision.stacks.specs import STOPPED
-from tests.unit.plain_swarm import DISPOSABLE, FOLDERS, PlainSwarm, port, spec
+from tests.unit.plain_swarm import DISPOSABLE, FOLDERS, PlainSwarm, mount, port, spec
 
 FOLDER = f"{FOLDERS}/st/d"
 ONE_PER_NODE = {"task": {"Placement": {"MaxReplicas": 1}}}
+SHARED = {"provision.data": "shared"}
+ON_A = ["node.id==a"]
 NOT_A = ["node.id!=a"]
 
 
@@ -38,7 +40,7 @@ class Placed:
         self.specs = self.placement.place({spec["Name"]: spec for spec in specs})
         self.nodes = {name: "".join(nodes) for name, nodes in self.placement.nodes.items()}
         self.homes = {step.home.service: step.home.node for step in self.placement.new_homes}
-        self.notes = "\n".join(plan.notes)
+        self.notes, self.losses = "\n".join(plan.notes), "\n".join(plan.losses)
 
 
 @pytest.mark.parametrize(
@@ -254,8 +256,8 @@ def test_an_external_volume_may_be_on_any_silent_node():
 
 def test_a_home_names_the_files_that_it_does_not_get():
     swarm = PlainSwarm().house(db(), "a").put("b", "w").put("c", "w", is_empty=True)
-    assert Placed(swarm, db("v:/d", "w:/w")).notes.endswith("the files that w has on b")
-    assert Placed(swarm.put("a", "w"), db("v:/d", "w:/w")).notes == ""
+    assert Placed(swarm, db("v:/d", "w:/w")).losses.endswith("the files that w has on b")
+    assert Placed(swarm.put("a", "w"), db("v:/d", "w:/w")).losses == ""
 
 
 def test_a_renamed_service_takes_over_only_an_intact_home():
@@ -382,21 +384,52 @@ def test_a_reader_follows_a_home_of_other_files_only_if_that_is_intact_and_where
 def test_a_service_that_loses_its_home_is_named_if_it_can_leave_data_that_it_still_mounts():
     swarm = PlainSwarm().house(db(), "a")
     assert "loses its home" in Placed(swarm, db(labels=DISPOSABLE)).notes
-    assert "loses its home" in Placed(swarm, db("v:/d:ro")).notes
+    assert "loses its home" in Placed(swarm, db("v:/d:ro")).losses
     assert Placed(swarm, db("v:/d:ro", where=["node.id==a"])).notes == ""
     assert Placed(swarm, db("w:/d:ro")).notes == ""
     assert Placed(PlainSwarm().run(db(), "a"), db("v:/d:ro")).notes == ""
 
 
-def test_settings_that_let_two_tasks_write_are_named_only_for_a_service_with_a_home():
-    slow = {"StopGracePeriod": 61 * 10**9}
-    swarm = PlainSwarm().house(db(), "a")
-    assert "can have two tasks" in Placed(swarm, db(**slow)).notes
+@pytest.mark.parametrize(
+    ("swarm", "new"),
+    [
+        (PlainSwarm().house(db(), "a"), db(replicas=2)),
+        (PlainSwarm().house(db(replicas=2), "a"), db(replicas=3)),
+        (PlainSwarm().house(db(replicas=2), "a"), db("v:/d", "w:/w", replicas=2)),
+        (PlainSwarm(), db(f"{FOLDER}:/d", replicas=2)),
+        (PlainSwarm(), db(replicas=2, where=ON_A)),
+        (PlainSwarm(), db(replicas=4)),
+    ],
+)
+def test_further_replicas_on_the_same_files_are_refused(swarm, new):
+    with pytest.raises(UsageError, match="would write to the same files"):
+        Placed(swarm, new)
+
+
+@pytest.mark.parametrize(
+    "new",
+    [
+        db(replicas=2, labels=SHARED),
+        db(replicas=2, labels=DISPOSABLE, where=ON_A),
+        db(mount("v:/d", Labels=SHARED), replicas=2),
+        db("v{{.Task.Slot}}:/d", replicas=2),
+    ],
+)
+def test_replicas_may_write_to_labeled_data_or_to_a_volume_each(new):
+    assert Placed(PlainSwarm().house(db(), "a"), new).nodes == {"st_db": "a"}
+
+
+def test_replicas_that_already_write_to_the_same_files_go_on():
+    swarm = PlainSwarm().house(db(replicas=2), "a")
     assert "corrupts a database" in Placed(swarm, db(replicas=2)).notes
-    assert Placed(swarm, db(StopGracePeriod=60 * 10**9), spec("st_web", **slow)).notes == ""
-    assert (
-        "can have two tasks" in Placed(PlainSwarm().run(db(), "a").put("ab", "v"), db(**slow)).notes
-    )
+
+
+def test_the_volume_of_its_image_does_not_lead_a_reader_away_from_its_data():
+    reader = spec("st_all", "v:/in:ro", f"{kept_name('st_all', '/d')}:/d")
+    assert Placed(PlainSwarm().put("c", "v"), reader, db()).homes == {"st_db": "c", "st_all": "c"}
+    assert Placed(PlainSwarm().house(spec("other_db", "v:/d"), "c"), reader).homes == {
+        "st_all": "c"
+    }
 
 
 def test_a_folder_is_created_where_it_is_missing_for_the_user_of_the_service_with_its_home():

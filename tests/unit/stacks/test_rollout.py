@@ -130,7 +130,8 @@ def test_a_stack_ends_only_if_no_service_goes_on_in_any_form(new, prune, ends):
 @pytest.mark.parametrize(("replicas", "rescued"), [(1, [kept_name("st_db", "/d")]), (2, [])])
 def test_a_pruned_single_replica_keeps_its_anonymous_volume(replicas, rescued):
     swarm = PlainSwarm().run(db(":/d", replicas=replicas), "a").put("a", ANONYMOUS)
-    steps = deploy(swarm, web(Image="nginx", written="nginx"), prune=True).steps
+    new = web(Image="nginx", written="nginx")
+    steps = deploy(swarm, new, prune=True, delete_volumes=replicas > 1).steps
     assert [step.name for step in only(steps, KeepVolume)] == rescued
 
 
@@ -148,7 +149,8 @@ def test_the_running_version_gets_its_kept_volume_first_if_swarm_may_return_to_i
     def steps(new, state="running", **options):
         old = db(":/d", Image=PULLED, top=rolling, **options)
         swarm = PlainSwarm().run(old, "a", state).put("a", ANONYMOUS)
-        return [s for s in only(deploy(swarm, new).steps, PutService) if s.verb == "Restarted"]
+        plan = deploy(swarm, new, delete_volumes=True)
+        return [s for s in only(plan.steps, PutService) if s.verb == "Restarted"]
 
     (restart,) = steps(db(":/d", Env=["A=1"]))
     assert mounts(restart.spec)["/d"]["Source"] == kept_name("st_db", "/d")
@@ -161,7 +163,7 @@ def test_the_running_version_gets_its_kept_volume_first_if_swarm_may_return_to_i
 
 def test_a_service_gets_data_only_after_its_earlier_writer_has_stopped_or_was_updated():
     def order(*specs):
-        plan = deploy(PlainSwarm().house(db("v:/d"), "a"), *specs)
+        plan = deploy(PlainSwarm().house(db("v:/d"), "a"), *specs, delete_volumes=True)
         return puts(plan), [(step.gone, step.stopping) for step in only(plan.steps, AwaitStop)]
 
     assert order(web("v:/d"), db()) == (
@@ -252,7 +254,7 @@ def test_the_volumes_of_an_image_are_named_until_a_service_was_deployed_with_it(
         swarm = store(
             PlainSwarm(), "a", ONE, "db:1", PULLED, digest="sha256:new", volumes=["/in", "/out"]
         )
-        plan = deploy(swarm.run(old, "a"), db("/proc:/in", User="new"))
+        plan = deploy(swarm.run(old, "a"), db("/proc:/in", User="new", replicas=2))
         assert not only(plan.steps, NoteVolumes) and "/in" not in str(plan.notes)
         return "/out" in str(plan.notes)
 
@@ -635,12 +637,13 @@ def test_only_services_that_are_neither_renamed_nor_in_another_profile_are_orpha
 
 
 def test_a_plan_names_the_data_that_it_leaves_and_ends_with_the_final_look_and_the_expiry():
-    plan = deploy(PlainSwarm().run(db("v:/d"), "a").put("a", "v"), db())
-    assert "v of service st_db stays behind on a" in plan.notes[0]
+    plan = deploy(PlainSwarm().run(db("v:/d"), "a").put("a", "v"), db(), delete_volumes=True)
+    assert plan.notes == ["warning: service st_db no longer has v on a at /d"]
     assert only(plan.steps, LookAgain)[0].named == {("a", "v")}
     assert isinstance(plan.steps[-1], RemoveUnused)
     swarm = PlainSwarm().run(db("v:/d", replicas=2), "ab").put("ab", "v")
-    assert "may start without" in str(deploy(swarm, db("v:/d", replicas=2, User="new")).notes)
+    with pytest.raises(UsageError, match="may start without"):
+        deploy(swarm, db("v:/d", replicas=2, User="new"))
     assert not only(deploy(swarm, db("v:/d", replicas=2)).steps, LookAgain)
     assert isinstance(roll_back(running().release(db()), 1).steps[-1], RemoveUnused)
 

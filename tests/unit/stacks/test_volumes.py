@@ -85,8 +85,9 @@ def keep(swarm, new, *others, declared=(), with_files=(), is_leaving=False):
     plan = swarm.plan(answers={AskFiles("db:1", folder): True for folder in with_files})
     volumes = Volumes(plan, Images(plan, request()), [new, *others])
     volumes.keep(new, new["Name"], is_leaving=is_leaving)
+    lines = [*plan.notes, *(f"loss: {problem}" for problem in plan.losses)]
     sources = {target: row.get("Source") for target, row in mounts(new).items()}
-    return sources, [move.name for move in volumes.all_moves()], "\n".join(plan.notes)
+    return sources, [move.name for move in volumes.all_moves()], "\n".join(lines)
 
 
 @pytest.mark.parametrize(
@@ -102,7 +103,11 @@ def keep(swarm, new, *others, declared=(), with_files=(), is_leaving=False):
         ("v:/d", "/d/node_modules", True, False, False),
         ("v:/d/in", "/d", True, False, True),
         ("v:/d/in", "/d", True, True, False),
-        ("v:/other", "/d", True, False, False),
+        ("v:/other", "/d", True, False, True),
+        ("v:/other:ro", "/d", True, False, True),
+        ("v:/other", "/d", True, True, False),
+        ("v:/other", "/tmp", True, False, False),
+        ("v:/d:ro", "/d/in", True, False, False),
     ],
 )
 def test_an_anonymous_volume_is_kept_unless_it_is_scratch_or_shows_the_image(
@@ -161,14 +166,14 @@ def test_a_new_service_gets_the_volume_of_a_removed_one_only_beside_the_same_dat
     others = [spec(former)] if state == "planned" else []
     sources, _, notes = keep(swarm, spec("st_db", "v:/v", ":/d"), *others)
     assert sources["/d"] == (theirs if outcome == "taken" else KEPT)
-    assert ("removed services had in /d" in notes) == (outcome == "named")
+    assert ("loss: service st_db does not get" in notes) == (outcome == "named")
 
 
 def test_a_running_service_does_not_take_the_volume_of_a_removed_one():
     swarm = PlainSwarm().record("st_old", "a", "v", kept_name("st_old", "/d")).run(spec("st_db"))
     assert keep(swarm, spec("st_db", "v:/v", ":/d"))[0]["/d"] == KEPT
     sources, _, notes = keep(PlainSwarm().record("st_old", "a", KEPT), spec("st_db", ":/d"))
-    assert sources["/d"] == KEPT and "removed services" not in notes
+    assert sources["/d"] == KEPT and "removed service" not in notes
 
 
 SEPARATE = kept_name("st_db-aaaaaaaa", "/d/in")
@@ -201,7 +206,7 @@ def test_the_files_of_an_anonymous_volume_go_to_its_new_volume_or_to_a_separate_
     swarm = PlainSwarm().run(old, "a", also=[*of_image, ":/tmp"]).put("a", "full")
     assert keep(swarm, new)[1] == []  # It is still empty.
     _, names, notes = keep(swarm.put("a", ANONYMOUS), new)
-    assert (names, "stay behind in volume" in notes) == (rescued, SEPARATE in rescued)
+    assert (names, "loss: the files in /d/in" in notes) == (rescued, SEPARATE in rescued)
 
 
 @pytest.mark.parametrize(
@@ -279,13 +284,15 @@ def test_the_label_of_a_kept_source_stays_while_a_node_may_still_have_that_volum
     assert options_of(swarm.silence("a"), mounted, {})[0] == "/old"
 
 
-def test_a_missing_external_volume_is_named_unless_its_last_node_is_silent():
-    def notes(swarm, volumes):
-        plan = swarm.plan(volumes=volumes)
-        new = spec("st_db", "v:/v", "w:/w", mount("own:/o", Labels=OF_STACK))
-        volume_options.warn_of_missing_externals(plan, new)
-        return [note.partition(",")[0] for note in plan.notes]
+def test_an_external_volume_has_to_exist_where_its_service_can_run():
+    def check(swarm, nodes, **volumes):
+        new = spec("st_db", "v:/v", mount("own:/o", Labels=OF_STACK))
+        volume_options.refuse_missing_externals(swarm.for_stack(volumes=volumes), new, nodes)
 
     swarm = PlainSwarm().run(spec("st_db"), "b")
-    assert notes(swarm, {"a": volume()}) == ["warning: no node has the external volume w"]
-    assert notes(swarm, {}) == notes(swarm.silence("b"), {"a": volume()}) == []
+    check(swarm, "ab", a=volume(), b={})
+    with pytest.raises(UsageError, match="volume v of service st_db does not exist"):
+        check(swarm, "ab", a={}, b={})
+    with pytest.raises(UsageError, match="is only on a"):
+        check(swarm, "b", a=volume(), b={})
+    check(swarm.silence("b"), "ab", a={})

@@ -10,7 +10,7 @@ from provision.stacks.planning import writers
 from provision.stacks.planning.renames import find_renames
 from provision.stacks.planning.volumes import kept_name
 from provision.stacks.snapshot import AskIsGone, AskOpenFiles
-from tests.unit.plain_swarm import ANONYMOUS, PlainSwarm, mount, spec
+from tests.unit.plain_swarm import ANONYMOUS, DISPOSABLE, PlainSwarm, mount, spec
 
 SHARED = {"provision.data": "shared"}
 NFS = {"DriverConfig": {"Options": {"type": "nfs"}}}
@@ -54,9 +54,9 @@ def test_open_files_are_asked_of_the_running_tasks_that_mount_the_data():
     assert writers.open_files(silent, old(replicas=0), ["v"]) == []
 
 
-def outcome(swarm, service, *others, leaving=(), named=(), nodes=None, files=("/d/file",)):
+def outcome(swarm, service, *others, leaving=(), named=(), nodes=None):
     """Return how a plan deals with the other writers of a service's data."""
-    plan = swarm.plan(answers={QUESTION: files})
+    plan = swarm.plan()
     specs = {spec["Name"]: spec for spec in (service, *others)}
     try:
         stopping = writers.in_the_way(plan, service, specs, leaving, named, nodes)
@@ -71,19 +71,21 @@ def outcome(swarm, service, *others, leaving=(), named=(), nodes=None, files=("/
         (running(old()), [new()], {}, "refused"),
         (running(old()), [new(Image="other")], {}, "refused"),
         (running(old()), [new("v:/x")], {}, "refused"),
-        (running(old()), [new("v:/x", Image="other")], {}, "warning"),
-        (running(old()), [new()], {"files": []}, "warning"),
-        (running(old()), [new()], {"files": None}, "refused"),
-        (running(old()), [new(Args=["worker"])], {"files": None}, "warning"),
-        (PlainSwarm().house(old(), "a"), [new(Args=["worker"])], {"files": None}, "warning"),
+        (running(old()), [new("v:/x", Image="other")], {}, "refused"),
         (PlainSwarm().house(old(), "a").silence("a"), [new(Args=["worker"])], {}, "refused"),
-        (running(old(where=["node.id==a"])).silence("a"), [new(Args=["worker"])], {}, "warning"),
+        (running(old(where=["node.id==a"])).silence("a"), [new(Args=["worker"])], {}, "refused"),
         (running(old()), [new("w:/d")], {}, "allowed"),
         (running(old()), [new(replicas=0)], {}, "allowed"),
         (running(old(replicas=0)), [new()], {}, "allowed"),
         (running(old(task=ONCE), "complete"), [new()], {}, "allowed"),
         (running(old()), [new(labels=SHARED)], {}, "allowed"),
         (running(old(labels=SHARED)), [new()], {}, "allowed"),
+        (running(old()), [new(mount("v:/d", Labels=SHARED))], {}, "allowed"),
+        (running(old(labels=DISPOSABLE)), [new(labels=DISPOSABLE)], {}, "allowed"),
+        (running(old()), [new(labels=DISPOSABLE)], {}, "refused"),
+        (running(old(name="other_job", task=ONCE), "complete"), [new()], {}, "allowed"),
+        (PlainSwarm().start("tool", "a", "v:/d"), [new()], {"nodes": "b"}, "allowed"),
+        (PlainSwarm().start("tool", "a", "v:/d"), [new(labels=SHARED)], {}, "allowed"),
         (running(old()), [new(), old()], {}, "allowed"),
         (running(old()), [new()], {"named": ["st_old"]}, "allowed"),
         (running(old()).run(new()), [new()], {}, "allowed"),
@@ -101,17 +103,15 @@ def outcome(swarm, service, *others, leaving=(), named=(), nodes=None, files=("/
             "refused",
         ),
         (running(old(name="other_db")), [new()], {}, "refused"),
-        (running(old(name="other_db")), [new("v:/x")], {}, "warning"),
-        (running(old(name="other_db")), [new(Image="other")], {}, "warning"),
-        (running(old(name="other_db", replicas=2)), [new()], {}, "warning"),
-        (PlainSwarm().start("tool", "a", "v:/d"), [new()], {}, "warning: container tool on a"),
+        (running(old(name="other_db")), [new("v:/x")], {}, "refused"),
+        (running(old(name="other_db")), [new(Image="other")], {}, "refused"),
+        (running(old(name="other_db", replicas=2)), [new()], {}, "refused"),
+        (PlainSwarm().start("tool", "a", "v:/d"), [new()], {}, "refused"),
         (PlainSwarm().start("tool", "a", "v:/d", is_running=False), [new()], {}, "allowed"),
         (PlainSwarm().start("tool", "a", "w:/d"), [new()], {}, "allowed"),
     ],
 )
-def test_a_second_writer_is_refused_only_if_it_may_be_the_successor_of_a_database(
-    swarm, services, options, expected
-):
+def test_a_second_writer_from_outside_the_files_is_refused(swarm, services, options, expected):
     assert outcome(swarm, *services, **options).startswith(expected)
 
 
@@ -141,6 +141,7 @@ def renames(swarm, *specs, prune=False, files=(), is_gone=True):
         (old(), new(), {}, True),
         (old(), new("v:/x"), {}, True),
         (old(":/d"), new(":/d"), {}, True),
+        (old(f"{kept_name('st_old', '/d')}:/d"), spec("st_new"), {}, True),
         (old(), new("w:/d"), {}, False),
         (old(), new(labels=SHARED), {}, False),
         (old(), new(Image="other"), {}, False),
