@@ -143,10 +143,6 @@ def _accept(senders: Iterable[str]) -> Iterator[str]:
             yield f"{keyword} saddr {_set(collapse_addresses(allowed))} accept"
 
 
-def is_on(cluster: Cluster, survey: Survey) -> bool:
-    return bool(_switch(cluster))
-
-
 def require_valid(cluster: Cluster) -> None:
     """Raise UsageError if a setting is not valid."""
     _switch(cluster)

@@ -64,9 +64,7 @@ def changes(cluster: Cluster, survey: Survey) -> Iterable[Change]:
     return ()
 
 
-def warnings(
-    cluster: Cluster, survey: Survey, servers: Sequence[ServerAddresses], is_restricted: bool = True
-) -> Iterator[str]:
+def warnings(cluster: Cluster, survey: Survey, servers: Sequence[ServerAddresses]) -> Iterator[str]:
     """Yield what users have to know about the addresses of these servers."""
     for server in servers:
         swarm = advertised(cluster, survey.nodes[server.node]).get("the swarm")
