@@ -117,8 +117,8 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     With autolock, the Raft log and TLS key of a manager are encrypted on its disk. A manager that
     restarts stays locked until `provision swarm unlock`.
 
-    Warning: while autolock is on, `provision recover swarm` is impossible, and new backups cannot
-    be restored. Take a backup before you turn it on.
+    Warning: while autolock is on, `provision recover swarm` is impossible, and backups cannot save
+    the services. Take a backup before you turn it on.
     """
     from provision.cluster.commands import swarm
 

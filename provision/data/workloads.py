@@ -17,6 +17,7 @@ from provision.agent.docker.service_state import is_job, is_periodic
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.model.changes import Effect, Verb
 from provision.cluster.model.declaration import Declaration
+from provision.cluster.nodes.data import archives
 from provision.cluster.placement import rejoin, rules
 from provision.cluster.placement.updates import update
 from provision.cluster.steps.operation import SwarmOperation
@@ -30,7 +31,7 @@ from provision.data.planning.placement import data_effect
 from provision.data.snapshot import DataSnapshot
 from provision.data.steps.images import LoadImages, use_saved_images
 from provision.data.steps.placing import SetHomes, Switch, Tie, Unpack, add_mounts
-from provision.data.steps.waiting import SWAP_HINT, swapped_replicas
+from provision.data.steps.waiting import require_own_volumes
 from provision.errors import MachineError
 from provision.notices import Notice
 from provision.stacks.releases import History
@@ -61,9 +62,12 @@ class Workloads:
             node = self._successors[part.node]
             if node not in existing:
                 continue
+            fate = "renamed, if it has files"
+            if not part.services:
+                fate += " and no running container writes to it"
             for source in part.paths:
                 if source not in part.read_only:
-                    yield data_effect(Verb.KEEP, source, node, "renamed, if it has files")
+                    yield data_effect(Verb.KEEP, source, node, fate)
 
     def restore(self, operation: SwarmOperation) -> None:
         """Put the data and the images on the nodes, which are in no swarm yet."""
@@ -73,7 +77,7 @@ class Workloads:
         self._journal_homes_and_labels(operation)
 
     def _unpack_data(self, operation: SwarmOperation) -> None:
-        """Put each node's data on its successor, except read-only mounts that it already has."""
+        """Put each node's data on its successor, except what that already has and keeps."""
         parts = self._backup.parts("data")
         read_only_sources = set[str]()
         for part in parts:
@@ -83,6 +87,8 @@ class Workloads:
             node = self._successors[part.node]
             # A new machine may have its own, newer certificates.
             kept_sources = _present_read_only(part, copies.get(node, {}))
+            if not part.services and _is_in_use(operation, node, part):
+                kept_sources = list(part.paths)
             for source in kept_sources:
                 operation.progress(clean(Notice.note(f"{node} keeps its own {source}")))
             sources = [source for source in part.paths if source not in kept_sources]
@@ -220,8 +226,7 @@ class Workloads:
             if health.missing and service not in startup.expected:
                 warning = Notice.warning(f"service {service} does not run, as at the backup")
                 operation.progress(clean(warning))
-        for line in swapped_replicas(observe(operation), startup.expected):
-            operation.progress(clean(Notice.warning(f"{line}; {SWAP_HINT}")))
+        require_own_volumes(observe(operation), startup.expected)
         return list(startup.expected)
 
     def _expected_services(self, swarm: DataSnapshot) -> list[str]:
@@ -331,6 +336,12 @@ def _present_read_only(part: Part, copies: Mapping[str, Copy]) -> list[str]:
         if may_have_files and source in part.read_only:
             present.append(source)
     return present
+
+
+def _is_in_use(operation: SwarmOperation, node: str, part: Part) -> bool:
+    """Return whether a plain container has outlived the swarm, and writes to newer files."""
+    writers = archives.writers(operation, node, list(part.paths), parents=False)
+    return any(row["state"] in archives.ACTIVE and not row["service"] for row in writers)
 
 
 def _constrained_hosts(spec: Row) -> Iterator[str]:

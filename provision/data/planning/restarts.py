@@ -129,7 +129,9 @@ def with_restarts(
     plan.append(Start(homes_of_services or change.new_homes))
     must_wait = bool(wait or tie.replicas)  # A pin is removed only once its service runs again.
     if services and must_wait:
-        plan.append(_await_services(services, users, tie, wait or DRAIN_TIMEOUT))
+        # A move changes no files, and must not keep a node from leaving for a broken service.
+        required = [home.service for home in members] if verb == Verb.RESTART else []
+        plan.append(_await_services(services, required, users, tie, wait or DRAIN_TIMEOUT))
         plan.append(_final_look(snapshot, services, change, lost_volumes))
     return plan
 
@@ -286,12 +288,12 @@ def _lost_anonymous_volumes(
 
 
 def _await_services(
-    services: Sequence[str], users: _Users, tie: Tie, timeout: float
+    services: Sequence[str], required: Sequence[str], users: _Users, tie: Tie, timeout: float
 ) -> AwaitServices:
     """Return the step that waits until new tasks have replaced the old ones, and removes pins."""
     old_tasks = {task.id: task.name for task in users.containers if task.service in services}
     pinned = {service: sum(counts.values()) for service, counts in tie.replicas.items()}
-    return AwaitServices(services, old_tasks, pinned, timeout)
+    return AwaitServices(services, old_tasks, pinned, timeout, required)
 
 
 def _final_look(

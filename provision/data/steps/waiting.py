@@ -29,26 +29,34 @@ class AwaitServices(Step[Operation]):
     Parameters:
         replaced: the IDs of the containers that have to end, each with its name.
         pinned: the services to unpin afterwards, each with the number of its tasks that ran.
+        required: those that fail the step if they could run, and do not. Others get a warning.
     """
 
     services: Sequence[str]
     replaced: Mapping[str, str]
     pinned: Mapping[str, int]
     timeout: float
+    required: Collection[str] = ()
 
     def describe(self) -> str:
         return f"wait for {', '.join(self.services)}"
 
     def run(self, operation: Operation) -> None:
         self._await_replacement(operation)
+        failed = []
         for service in self.services:
-            wait_until_running(operation, service, self.timeout, self.pinned.get(service, 0))
-        if not self.pinned:
-            return
-        pins.release(operation, 0, only=self.pinned)
-        swapped = list(swapped_replicas(observe(operation), self.pinned))
-        if swapped:
-            raise MachineError(clean("; ".join(swapped)), hint=SWAP_HINT)
+            count = self.pinned.get(service, 0)
+            has_failed = not wait_until_running(operation, service, self.timeout, count)
+            if has_failed and service in self.required:
+                failed.append(service)
+        if self.pinned:
+            pins.release(operation, 0, only=self.pinned)
+            require_own_volumes(observe(operation), self.pinned)
+        if failed:
+            raise MachineError(
+                clean(f"the data is in place, but {', '.join(failed)} does not run with it"),
+                hint=f"run `provision docker service logs {failed[0]}`, and correct the cause",
+            )
 
     def _await_replacement(self, operation: Operation) -> None:
         """Wait until the containers with the previous files have ended, or raise MachineError."""
@@ -64,7 +72,14 @@ class AwaitServices(Step[Operation]):
         )
 
 
-SWAP_HINT = "run `provision cluster restore --volume NAME --from OLD --node NEW` for such a volume"
+def require_own_volumes(snapshot: DataSnapshot, services: Collection[str]) -> None:
+    """Raise MachineError if a replica may run without the files of its slot."""
+    if swapped := list(swapped_replicas(snapshot, services)):
+        raise MachineError(
+            clean("; ".join(swapped)),
+            hint="run `provision cluster restore --volume NAME --from OLD --node NEW` for such a "
+            "volume",
+        )
 
 
 def swapped_replicas(snapshot: DataSnapshot, services: Collection[str]) -> Iterator[str]:
@@ -88,18 +103,21 @@ def swapped_replicas(snapshot: DataSnapshot, services: Collection[str]) -> Itera
                     )
 
 
-def wait_until_running(operation: Operation, service: str, seconds: float, count: int = 0) -> None:
-    """Wait for all tasks of a service, or for ``count``. Only warn, since its data is in place."""
+def wait_until_running(operation: Operation, service: str, seconds: float, count: int = 0) -> bool:
+    """Wait for all tasks of a service, or for ``count``, and warn if some are missing.
+
+    Return False if they are missing although its node is ready and its constraints allow it.
+    """
     homes = Homes.read(operation.view)
     spec = homes.specs.get(service)
     if not spec:
-        return
+        return True
     reason = ""
     if has_home(spec) and replicas(spec):
         home = homes.records[service]
         if finding := homes.obstacle(home, {}):
             operation.progress(Notice.warning(str(finding)))
-            return
+            return True
         if home.node not in allowed(homes, spec):
             reason = f"its constraints exclude {home.node}; change them, and deploy it"
             seconds = 0
@@ -116,3 +134,4 @@ def wait_until_running(operation: Operation, service: str, seconds: float, count
     if health.missing:
         message = f"service {service} does not run yet: {reason or latest_error(tasks)}"
         operation.progress(Notice.warning(clean(message)))
+    return not health.missing or bool(reason)

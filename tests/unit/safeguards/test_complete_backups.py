@@ -16,6 +16,7 @@ from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.inventory.vault import Vault
 from tests.simulator.lab import DB
 from tests.simulator.machines import CERTIFICATE
+from tests.simulator.swarm import Swarm
 
 pytestmark = pytest.mark.usefixtures("repository")
 
@@ -54,6 +55,33 @@ def test_the_volume_of_a_standalone_container_is_saved_and_restored(lab):
     lab.run("down --yes --delete-volumes")
     lab.run(REBUILD)
     assert lab[1].rows("ledger_rows") == rows
+
+
+def test_a_rebuild_leaves_a_container_that_still_runs_with_its_newer_files(lab):
+    ledger = lab[2].start("ledger", "ledger_rows")
+    lab.write()
+    lab.run("cluster backup")
+    lab.write()
+    for machine in lab.machines.values():
+        machine.leave()
+    assert "lab-node-2 keeps its own ledger_rows" in lab.run(REBUILD)
+    assert (lab[2].rows("ledger_rows"), ledger.stops) == (lab.written["ledger_rows"], 0)
+
+
+def test_a_restore_fails_if_its_service_does_not_start_with_the_data(shop, monkeypatch):
+    shop.run("cluster backup")
+    rows = shop[2].rows("data")
+    monkeypatch.setattr(Swarm, "_free", lambda *_: [])
+    assert "shop_db does not run with it" in shop.run("cluster restore --service shop_db --yes", 1)
+    assert shop[2].rows("data") == rows
+
+
+def test_a_rebuild_fails_if_a_replica_may_lack_the_files_of_its_slot(lab, monkeypatch):
+    lab.deploy(web={"image": "web:1"})
+    lab.run("cluster backup")
+    lab.run("down --yes")
+    monkeypatch.setattr("provision.data.steps.waiting.swapped_replicas", lambda _, names: names)
+    assert "error: shop_web" in lab.run(REBUILD, 1)
 
 
 def test_ordinary_mounts_need_no_label(lab):
