@@ -57,7 +57,8 @@ def test_it_notices_an_empty_start_while_the_node_with_the_data_is_down(shop, di
 
 def test_it_notices_a_service_without_a_home_that_leaves_its_node(lab, disable):
     lab.deploy(db=DB | on(1))
-    lab.deploy(db=DB | on(2))
+    lab.run(lab.compose(db=DB | on(2)) + " --delete-volumes")
+    lab.write()
     disable("stacks.planning.left_behind.name_unseen_files")
     require_noticed(lab, "deploy rollback shop", "volumes/data/_data on lab-node-2")
 
@@ -79,7 +80,7 @@ def test_it_notices_a_volume_of_the_image_whose_files_are_not_kept(lab, disable,
     lab.push("db:1", "first /var/lib/db")
     service = DB | {"volumes": ["data:/var/lib/db/data"]}
     with monkeypatch.context() as earlier:
-        earlier.setattr("provision.stacks.planning.volumes.is_above_data", lambda *_: False)
+        earlier.setattr("provision.stacks.planning.volumes.Volumes.keep", lambda *_: None)
         lab.deploy(db=service)
     put(lab, "/var/lib/db")
     disable("stacks.steps.data.KeepVolume.run")
@@ -106,11 +107,12 @@ def test_it_notices_a_folder_below_dockers_own_that_gets_no_home(lab, disable):
 
 
 @pytest.mark.parametrize("edit", [on(2), {"volumes": ["other:/data"]}])
-def test_it_names_the_first_files_that_a_task_saves_as_it_stops(lab, edit):
+@pytest.mark.parametrize(("option", "code"), [("", 2), ("--delete-volumes", 0)])
+def test_it_notices_the_first_files_that_a_task_saves_as_it_stops(lab, edit, option, code):
     lab.run(lab.compose(db=DB | on(1)))
-    output = lab.run(lab.compose(db=DB | on(1) | edit))
+    output = lab.run(f"{lab.compose(db=DB | on(1) | edit)} {option}", code)
     place = f"{lab[1].path('data')} on lab-node-1, for /data of service shop_db"
-    assert f"warning: files that a task has saved as it ended stay behind in {place}" in output
+    assert place in output
 
 
 def test_it_says_nothing_of_such_files_if_the_next_task_sees_them(lab):
@@ -125,6 +127,7 @@ def test_it_follows_a_volume_on_a_device_by_its_name(lab, disable):
     lab.deploy(top=top, db=DB | on(1))
     lab.deploy(top=top, db=DB | on(1) | EDITED)
     disable("stacks.planning.plan.StackPlan.leave")
+    disable("stacks.planning.plan.StackPlan.lose")
     line = lab.compose(top=top, db=DB | on(1) | {"volumes": ["other:/data"]})
     require_noticed(lab, line, "data on lab-node-1")
 

@@ -15,6 +15,7 @@ from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm.drain import look_at
 from provision.errors import UsageError
+from provision.inventory.vault import Vault
 from tests.unit.safeguards.test_dry_runs import lose_the_quorum, pack, release_consul
 
 
@@ -96,8 +97,9 @@ def test_the_swarms_recovery_returns_its_backup(lab):
 
 def test_a_prepared_restore_brings_the_services_back(shop):
     module = old("cluster.swarm.restore")
-    shop.run("swarm backup file")
-    content = old("cluster.swarm.backup").read_backup(Path("file"))
+    Path("password").write_text("secret")
+    shop.run("swarm backup file --vault-password-file password")
+    content = old("cluster.swarm.backup").read_backup(Path("file"), Vault({"default": "secret"}))
     for machine in shop.machines.values():
         machine.leave()
     with opened(shop) as operation:

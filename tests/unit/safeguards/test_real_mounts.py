@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 
 import pytest
@@ -11,6 +12,7 @@ from tests.simulator.lab import DB
 
 MOVE = "cluster home shop_db --move --node 3"
 EDITED = {"environment": {"A": "b"}}
+SHARED = {"labels": {"provision.data": "shared"}}
 
 
 def bound(device):
@@ -87,7 +89,8 @@ def test_new_options_apply_once_the_volume_was_removed(disks):
     disks.sleep(10)
     disks[1].lose("data")
     disks[1].put("/mnt/new", "copied")
-    assert "keeps its options" not in disks.deploy(top=bound("/mnt/new"), db=DB)
+    line = disks.compose(top=bound("/mnt/new"), db=DB)
+    assert "keeps its options" not in disks.run(f"{line} --delete-volumes")
     assert "copied" in seen(disks)
 
 
@@ -134,7 +137,7 @@ def test_a_volume_and_its_path_are_the_same_data(shop):
     shop[3].put("data", "outdated")
     by_path = DB | {"volumes": ["/var/lib/docker/volumes/data/_data:/data"]}
     assert "stays behind" not in shop.deploy(db=by_path)
-    shop.refuse(shop.compose("other", db=DB), "has files open")
+    shop.refuse(shop.compose("other", db=DB), "beside service shop_db")
     assert shop.place("shop_db") == 2
 
 
@@ -201,7 +204,8 @@ def test_the_record_of_a_bound_folder_ends_with_its_volume(disks):
 def test_a_new_service_gets_the_options_that_its_volume_has_at_the_home_of_the_data(disks):
     disks.deploy(top=bound("/mnt/old"), db=DB)
     disks[2].put("data", "other")
-    line = disks.compose("tools", top=bound(""), tool={"image": "tool:1", "volumes": ["data:/a"]})
+    tool = {"image": "tool:1", "volumes": ["data:/a"]} | SHARED
+    line = disks.compose("tools", top=bound(""), tool=tool)
     assert "does not move away from /mnt/old" in disks.run(line)
     disks.run(f"{line} --exit-on-change")
 
@@ -227,24 +231,26 @@ def test_the_record_of_a_stack_ends_with_its_data(lab):
     assert not lab.swarm.names("configs")
 
 
-def test_a_service_without_a_home_names_the_files_that_it_leaves(lab):
+def test_a_service_without_a_home_does_not_leave_its_files(lab):
     lab.deploy(db=DB | on(1))
     assert "warning: service shop_db" not in lab.deploy(db=DB | on(1) | EDITED)
     line = lab.compose(db=DB | on(2))
     for option in ("--check", ""):
-        assert "without the files that data has on lab-node-1" in lab.run(f"{line} {option}")
+        lab.refuse(f"{line} {option}", "without the files that data has on lab-node-1")
 
 
-def test_replicas_that_can_change_their_nodes_are_named_only_when_they_restart(lab):
+def test_replicas_that_can_change_their_nodes_are_refused_only_when_they_restart(lab):
     replicated = DB | {"deploy": {"replicas": 2}}
     lab.deploy(db=replicated)
     assert "may start without" not in lab.deploy(db=replicated, web={"image": "web:1"})
-    assert "may start without the files that data has" in lab.deploy(db=replicated | EDITED)
+    lab.refuse(lab.compose(db=replicated | EDITED), "may start without the files that data has")
+    placement = {"constraints": ["node.hostname!=lab-node-1"]}
+    lab.deploy(db=DB | EDITED | {"deploy": {"replicas": 2, "placement": placement}})
 
 
 def test_replicas_under_a_new_name_stay_with_the_data(shop):
     shop.run("deploy rm shop --yes")
-    shop.deploy(web=DB | {"deploy": {"replicas": 2}})
+    shop.deploy(web=DB | SHARED | {"deploy": {"replicas": 2}})
     assert [task.machine.index for task in shop.running()] == [2, 2]
 
 
@@ -273,29 +279,33 @@ def test_a_running_service_keeps_such_a_volume_unless_its_image_fills_it(
     lab.push("db:1", "first /app")
     service = DB | {"volumes": ["data:/app/data"]}
     with monkeypatch.context() as earlier:
-        earlier.setattr("provision.stacks.planning.volumes.is_above_data", lambda *_: False)
+        earlier.setattr("provision.stacks.planning.volumes.Volumes.keep", lambda *_: None)
         lab.deploy(db=service)
     put(lab, "/app")
     assert ("skipped" in backup_table(lab).values()) == is_filled
-    assert ("in /app are lost" in lab.deploy(db=service | EDITED)) == is_filled
+    line = lab.compose(db=service | EDITED)
+    if is_filled:
+        lab.refuse(line, "in /app are lost")
+    lab.run(line + " --delete-volumes" * is_filled)
     assert ("precious" in seen(lab, target="/app")) != is_filled
 
 
-def test_each_command_that_drops_the_files_of_another_volume_of_the_image_says_so(lab):
-    lab.push("db:1", "first /cache")
+def test_a_volume_that_only_the_image_has_filled_is_renewed_without_a_refusal(lab, monkeypatch):
+    monkeypatch.setattr("provision.stacks.observe.has_files", lambda *_: True)
+    lab.push("db:1", "first /app")
     lab.deploy(db=DB)
-    for line in (lab.compose(db=DB | EDITED), "deploy rollback shop"):
-        put(lab, "/cache")
-        assert "has in /cache are lost" in lab.run(line)
-    put(lab, "/cache")
-    assert "are lost" not in lab.deploy(db=DB | {"labels": {"provision.data": "disposable"}})
+    folder = lab.running()[0].folder("/app")
+    for path in (*folder.iterdir(), folder):
+        os.utime(path, (0, 0))
+    assert "warning" not in lab.deploy(db=DB | EDITED)
+    lab.refuse(lab.compose(db=DB), "in /app are lost")
 
 
-def test_an_external_volume_that_no_node_has_is_named(lab):
+def test_an_external_volume_that_no_node_has_is_refused(lab):
     lab[2].put("old_rows", "precious")
     external = {"volumes": {"data": {"external": True, "name": "old_rwos"}}}
-    output = lab.run(lab.compose(top=external, db=DB) + " --check")
-    assert "no node has the external volume old_rwos" in output
+    output = lab.run(lab.compose(top=external, db=DB) + " --check", 2)
+    assert "external volume old_rwos of service shop_db does not exist" in output
     assert "did you mean 'old_rows'?" in output
     external["volumes"]["data"]["name"] = "old_rows"
     lab[2].power(on=False)
@@ -315,7 +325,7 @@ def test_a_stopped_service_can_be_renamed(shop):
 
 def test_a_finished_job_names_each_node_that_it_leaves(lab):
     lab.deploy(db=DB | {"deploy": {"mode": "global-job"}})
-    output = lab.deploy(db=DB | on(3, "global-job"))
+    output = lab.run(lab.compose(db=DB | on(3, "global-job")), 2)
     assert "without the files that data has on lab-node-1, lab-node-2" in output
 
 
@@ -341,5 +351,5 @@ def test_a_move_stops_a_service_only_after_it_has_restarted_with_its_real_option
 def test_a_reader_keeps_following_the_same_writer(lab):
     services = {"reader": {"image": "tool:1", "volumes": ["data:/data:ro"]}}
     lab.deploy(db=DB, **services)
-    lab.deploy(second=DB, db=DB | {"deploy": {"replicas": 2}}, **services)
+    lab.deploy(second=DB, db=DB | SHARED | {"deploy": {"replicas": 2}}, **services)
     lab.run("deploy stack shop --exit-on-change")
