@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
-from provision.cluster.commands.machine.engine_options import VARIABLES
 from provision.cluster.commands.sharing import routes, sealed, settings
 from provision.cluster.commands.sharing.origin import Origin
 from provision.cluster.credentials.grants import Grant, Grants
+from provision.cluster.inventories.role_settings import is_declared
 from provision.cluster.model.declaration import Declaration
 from provision.errors import DataError, UsageError
 from provision.located import plain_yaml
@@ -237,14 +237,16 @@ def _check_secrets(text: str) -> None:
 def _check_host_variables(path: str, text: str) -> None:
     """Allow only known variables. Others could make this machine read a file or run a program."""
     document = plain_yaml(text, path) or {}
-    if not isinstance(document, dict) or not all(
-        name in VARIABLES or str(name).startswith("swarm_") for name in document
-    ):
+    if not isinstance(document, dict) or not all(map(_is_host_setting, map(str, document))):
         raise DataError(
             f"{path} in the export has variables that are not settings of Docker or the swarm",
             hint="remove them before you export the cluster, and set them again after the import",
         )
     _refuse_template(path, json.dumps(document, default=str))
+
+
+def _is_host_setting(name: str) -> bool:
+    return name.startswith("swarm_") or (name.startswith("docker_") and is_declared(name))
 
 
 def _refuse_template(name: str, text: str) -> None:
