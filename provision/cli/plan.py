@@ -105,7 +105,8 @@ def command(
 
     This command takes the options of `provision up`, and exits with 2 if `up` would refuse them.
     It names the volumes, containers and services that would stop, move or be deleted. Nothing
-    changes, so --yes, --delete-volumes and --timeout have no effect.
+    changes, so --delete-volumes and --timeout have no effect, and --yes only lets passwords go to
+    servers with unknown host keys.
 
     \b
     Examples:

@@ -265,6 +265,7 @@ class Execution:
         if reach - {Reach.WORKSPACE}:
             self.store.require_home()
         if any(step.plays for step in self.steps):
+            self.store.require_reviewed()
             is_saved = self.store.state_file.exists()
             copies_for(self.store, self.cluster.project.folder if is_saved else None)
         if Reach.OWNERSHIP in reach:

@@ -228,7 +228,11 @@ def test_a_server_that_needs_a_password_is_read(home: SshHome, servers: list[Ser
     home.configure("PubkeyAuthentication no")
     with pytest.raises(MachineError, match=r"cannot log in: .*Permission denied"):
         read_servers(["web"])
-    with passwords.using(passwords.Passwords(password="correct-horse")):
+    given = passwords.Passwords(password="correct-horse")
+    with passwords.using(given):
+        with pytest.raises(MachineError, match="no password was sent"):
+            read_servers(["web"])
+        given.for_unknown_keys = True
         assert read_servers(["web"])[0].name == servers[0].name
 
 
