@@ -184,3 +184,9 @@ def test_down_saves_the_unlock_key_of_a_swarm_that_stays(form, stays):
     assert [(f.read_text(), f.stat().st_mode & 0o77) for f in files] == [
         ("SWMKEY-1-a\n", 0)
     ] * stays
+
+
+@pytest.mark.parametrize("line", ["up", "bootstrap", "cluster grant ann"])
+def test_unreviewed_settings_are_not_reset(lab, line):
+    lab.store.write_file(lab.store.unreviewed / "own.yml", "docker_log_max_size: '{{ size }}'")
+    lab.refuse(line, "are not reviewed")
