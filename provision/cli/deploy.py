@@ -11,7 +11,7 @@ import click
 
 from provision import hostport
 from provision.cli.context import common_options, settings
-from provision.cli.deployed import exec_, prune_builds, releases, rollback
+from provision.cli.deployed import accept_losses_option, exec_, prune_builds, releases, rollback
 from provision.cli.groups import CommandGroup
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.operation import (
@@ -112,6 +112,7 @@ _STACK_HEADINGS = {
 @click.option(
     "--with-registry-auth", is_flag=True, help="Send your registry credentials to the nodes."
 )
+@accept_losses_option
 @waiting_options
 @common_options
 @click.argument("name", metavar="STACK")
@@ -134,6 +135,7 @@ def stack(
     detach: bool,
     timeout: float,
     profiles: tuple[str, ...] = (),
+    delete_volumes: bool = False,
 ) -> int:
     """Deploy a stack from Compose files, and wait until it runs.
 
@@ -157,8 +159,8 @@ def stack(
 
     A service stays on the node that has its volumes and folders, unless it has the label
     `provision.data: disposable`. If you rename a service, the old one stops before the new one
-    starts. If you rename a volume, the service starts with an empty one. The command warns you,
-    and the old volume stays on its node.
+    starts. A deployment is refused if a service would lose sight of its files, as with a renamed
+    volume, or if a second task would write to them.
 
     The exit code is 2 if tasks cannot start, an update fails or is rolled back, or a published port
     does not accept connections. Run the command again to continue paused updates and repeat failed
@@ -181,7 +183,9 @@ def stack(
     definition = project.read_project(
         name, inputs, os.environ, _warn, build=build, profiles=profiles
     )
-    options = DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
+    options = DeployOptions(
+        check, prune, detach, timeout, resolve_image, with_registry_auth, delete_volumes
+    )
     prefix = "dry run: " if check else ""
 
     def show(line: str) -> None:

@@ -93,7 +93,7 @@ def test_a_stack_that_was_removed_is_warned_of_its_earlier_program(site):
 
 
 def test_a_program_in_a_volume_that_the_file_asks_for_stays_only_on_request(site):
-    site.deploy(web=blog("one", volumes=["/html"]))
+    site.run(site.compose(web=blog("one", volumes=["/html"])) + " --delete-volumes")
     program(site)
     site.refuse(site.compose(web=blog("two", volumes=["/html"])), "`provision.renew: none` if")
     assert "warning" not in site.deploy(web=blog("two", volumes=["/html"], **KEEP))
@@ -123,5 +123,6 @@ def test_an_open_file_in_a_mount_inside_the_volume_does_not_keep_the_old_program
 
 def test_a_volume_that_is_mounted_again_is_warned_of_its_earlier_program(site):
     program(site)
-    site.deploy(web=blog("one", volumes=["data:/html"], environment={}))
-    assert STALE in site.deploy(web=blog("two"))
+    plain = blog("one", volumes=["data:/html"], environment={})
+    site.run(site.compose(web=plain) + " --delete-volumes")
+    assert STALE in site.run(site.compose(web=blog("two")) + " --delete-volumes")
