@@ -111,13 +111,13 @@ def read_env_files(
         names = [n for n in literal if n not in overridden and values[n] == literal[n]]
         if not names:
             continue
-        error = DataError(
+        refusal = DataError(
             f"env_file {file.path} has quotes, comments or dollar signs in {', '.join(names)}, "
             "which `docker compose` interprets and `docker stack deploy` keeps",
             at=file.at,
             hint=_CHOICE,
         )
-        objection = Ambiguous(error, names)
+        objection = Ambiguous(refusal, names)
         if reading is not Reading.STACK:
             objections.append(objection)
         elif objection.warning not in warnings:  # docker_stack reads as `docker stack deploy`.
