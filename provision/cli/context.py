@@ -126,6 +126,11 @@ class Settings:
             click.echo(Notice.warning(clean(warning)), err=True)
         return file
 
+    @property
+    def has_declared_machines(self) -> bool:
+        """Return whether provision.yaml declares the selected cluster, and with ``machines``."""
+        return (self.file.name or DEFAULT_CLUSTER) == self.cluster and bool(self.file.machines)
+
     @cached_property
     def default(self) -> str:
         """Return the name of the cluster that commands use without --cluster."""

@@ -10,10 +10,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from provision.cli.ansible_cfg import AnsibleSettings, read_settings
-from provision.cli.context import DEFAULT_CLUSTER, Settings
 from provision.machines import places, rehearsal_passwords
 
 if TYPE_CHECKING:
@@ -94,18 +93,22 @@ def isolation_of(inventory: Inventory) -> Isolation | None:
     return Isolation(folder) if folder else None
 
 
-def stands_in_for_hosts(options: Settings, inventory: Inventory) -> bool:
+class Selection(Protocol):
+    """What a command's ``Settings`` know about the selected cluster."""
+
+    @property
+    def has_declared_machines(self) -> bool: ...
+
+
+def stands_in_for_hosts(options: Selection, inventory: Inventory) -> bool:
     """Return whether an inventory's machines have the names of real hosts.
 
     The machines that provision.yaml declares are the project's hosts, and stand in for no others.
     """
-    if inventory.confined_to is None:
-        return False
-    is_declared = (options.file.name or DEFAULT_CLUSTER) == options.cluster
-    return not (is_declared and options.file.machines)
+    return inventory.confined_to is not None and not options.has_declared_machines
 
 
-def password_store(options: Settings, inventory: Inventory) -> PasswordStore | None:
+def password_store(options: Selection, inventory: Inventory) -> PasswordStore | None:
     """Return the value of ``RunOptions.password_store``."""
     if inventory.rehearsal is None and not stands_in_for_hosts(options, inventory):
         return None

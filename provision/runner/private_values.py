@@ -68,6 +68,11 @@ def known() -> PrivateValues:
     return _merged(frozenset(Vault.plaintexts), frozenset(_answers | USED_PASSWORDS))
 
 
+def is_distinctive(text: str) -> bool:
+    """Return whether a text is unlikely to occur by chance."""
+    return len(text) >= _MIN_PART_LENGTH and not re.fullmatch(_ORDINARY, text)
+
+
 def spellings(secret: str) -> set[str]:
     """Return the texts by which a secret can appear: as it is, quoted, and line by line."""
     secret = secret.strip()
@@ -174,9 +179,8 @@ class _Collector:
 
     def _add_part(self, part: str) -> None:
         """Add a line of a value, or the text around its templates."""
-        if len(part) >= _MIN_PART_LENGTH and not re.fullmatch(_SYNTAX_LINE, part):
-            is_ordinary = re.fullmatch(_ORDINARY, part)
-            (self.words if is_ordinary else self.texts).add(part)
+        if is_distinctive(part) and not re.fullmatch(_SYNTAX_LINE, part):
+            self.texts.add(part)
         elif len(part) >= MIN_LENGTH:
             self.words.add(part)
         assignment = re.fullmatch(_ASSIGNMENT, part)

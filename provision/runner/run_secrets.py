@@ -57,6 +57,14 @@ class RunSecrets:
         with self._lock:
             self._reported = tuple(texts.union(self._reported))
 
+    def add_parameters(self, secrets: Iterable[str]) -> None:
+        """Hide a module's secret parameters in later tasks too, unless they are ordinary words."""
+        if self._hides_private_values:
+            texts = {text for secret in secrets for text in spellings(secret)}
+            with self._lock:
+                distinctive = set(filter(private_values.is_distinctive, texts))
+                self._reported = tuple(distinctive.union(self._reported))
+
     def hide(self, value: Any) -> Any:
         """Return a value without secrets, at any depth."""
         found = self._found_in(value, self._private_values())

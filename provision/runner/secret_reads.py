@@ -14,6 +14,9 @@ from provision.runner import private_values
 from provision.runner.private_values import PrivateValues
 from provision.templating.reads import Reads
 
+_NO_SOURCES = frozenset(("ansible_facts", "groups"))
+"""Many tasks read these large values, which come from no vault."""
+
 
 class SecretSources:
     """The variables of a run that are secret, or that are made of a secret.
@@ -41,10 +44,10 @@ class SecretSources:
             while reads.variables:
                 scope, read_name = reads.variables.pop()
                 # A variable that was rendered for an earlier task does not read its parts again.
-                names = scope.mentions([read_name])
+                names = {read_name} if read_name in _NO_SOURCES else scope.mentions([read_name])
                 if any(name in self.derived_names for name in names):
                     reads.has_secret = True
-                values += [scope.raw(name) for name in names]
+                values += [scope.raw(name) for name in names - _NO_SOURCES]
             if values and not reads.has_secret and self._has_secret(values, known):
                 reads.has_secret = True
         return reads.has_secret
@@ -62,6 +65,6 @@ class SecretSources:
                 texts.append(str(value))
             else:
                 pending += value.values() if isinstance(value, dict) else value
-        joined = "\0".join(texts)
         has_password = not set(known.passwords).isdisjoint(texts)
+        joined = "\0".join(texts)
         return has_password or any(secret in joined for secret in known.texts)

@@ -342,6 +342,9 @@ class AgentSession:
             stops_module: also stop a module that would outlive a lost connection.
         """
         with self._state_lock:
+            has_outliving_request = any(p.outlives_connection for p in self._pending.values())
+            if has_outliving_request and not stops_module:
+                hint = "; ".join(filter(None, [hint, "the task may still be running there"]))
             if self._broken is None:
                 self._broken = Unreachable(
                     f"{self._where}: {problem}", hint=hint, host=self._target.name
@@ -351,7 +354,7 @@ class AgentSession:
         # Do this before closing, which may wait for a node that accepts no data.
         for entry in pending.values():
             entry.future.set_exception(reason)
-        if stops_module and any(entry.outlives_connection for entry in pending.values()):
+        if stops_module and has_outliving_request:
             self._stop_module()
         if hang_up:
             self._hang_up()

@@ -42,7 +42,7 @@ class PasswordStore(NamedTuple):
         """Return the result of the lookup ``passwordstore``, and create a missing entry."""
         name, *words = term.split()
         settings: Dict[str, Any] = dict(options)
-        settings.update(word.split("=", 1) for word in words if "=" in word)
+        settings.update(word.partition("=")[::2] for word in words if "=" in word)
         subkey = settings.get("subkey", "password")
         if subkey != "password":
             name = f"{name}.{subkey}"

@@ -128,6 +128,8 @@ class TaskExecutor:
         names = [self.task.register] if self.task.register else list(self.task.projections)
         if self.task.action == "set_fact":
             names += [name for update in self.outcome.updates for name in update.facts]
+            if any(update.cacheable for update in self.outcome.updates):
+                names.append("ansible_facts")
         if names and self._censor.has_read_secret():
             self._run.secrets.sources.derived_names.update(names)
 

@@ -94,7 +94,9 @@ class TaskPreparation:
         with recording(self.censor.reads):
             arguments = arguments or prepare_arguments(task, self.spec, scope, self._play)
         args = dict(arguments.validated)
-        self.censor.add_secrets(self.spec.secrets(args))
+        if secrets := self.spec.secrets(args):
+            self.censor.add_secrets(secrets)
+            self._run.secrets.add_parameters(secrets)
         context = TaskContext(
             play=self._play,
             host=self._host,

@@ -166,6 +166,14 @@ def test_the_title_of_a_play_and_an_error_that_ends_the_run_hide_the_value(capfd
     assert SECRET not in output + errors
 
 
+def test_a_modules_secret_parameter_is_hidden_in_later_tasks(play):
+    download = {"url": "file://{{ playbook_dir }}/password", "dest": "copy"}
+    first = {"get_url": {**download, "url_password": "{{ key }}"}}
+    output = play([first, *PRINTING], options=["-ekey=given-to-a-module"], vars={})
+    assert "the key is ********" in output
+    assert "given-to-a-module" not in output
+
+
 def test_run_hides_the_value(capfd):
     arguments = ["-e", "@vault.yml", "-e", "ansible_connection=local", "-a", "echo is {{ key }}"]
     assert run(["run", "all", "-i", "web1,", "--vault-password-file=password", *arguments]) == 0

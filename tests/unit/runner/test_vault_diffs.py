@@ -53,6 +53,10 @@ TASKS = {
     "variable": [{"debug": {"var": "hashed"}}, copy("{{ hashed }}")],
     "loop": [copy("{{ item }}", loop=[HASHED])],
     "fact": [{"set_fact": {"fact": HASHED}}, copy("{{ hostvars.one.fact }}")],
+    "cached fact": [
+        {"set_fact": {"fact": HASHED, "cacheable": True}},
+        copy("{{ ansible_facts.fact }}"),
+    ],
     "result": [{"debug": {"msg": HASHED}, "register": "made"}, copy("{{ made.msg }}")],
     "registered diff": [
         copy(HASHED, register="written"),

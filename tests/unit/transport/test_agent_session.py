@@ -285,6 +285,19 @@ def test_close_fails_requests_in_progress() -> None:
         future.result(5)
 
 
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_only_close_stops_a_module_that_outlives_its_connection(is_lost: bool) -> None:
+    channel = FakeChannel(ends=False)
+    agent = session(channel)
+    future = agent.submit(Request("x", {}, outlives_connection=True))
+    if is_lost:
+        channel.arrive(b"\xff" * 9)
+        future.exception(5)
+    agent.close()
+    assert ("may still be running" in (future.exception(5).hint or "")) == is_lost
+    assert (protocol.encode({"stop": True}) in channel.sent) != is_lost
+
+
 def test_a_silent_node_is_pinged_before_the_session_ends(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
