@@ -37,12 +37,6 @@ _REFUSED_OPTIONS = {
     "cluster-advertise": "Docker 23 removed it, and swarm mode needs no store",
 }
 
-VARIABLES = frozenset(
-    {"docker_daemon_options", "docker_environment", "docker_insecure_registries"}
-    | {"docker_registry_mirrors", "docker_repository_url", "docker_source"}
-)
-"""Names of all variables that ``engine_variables`` returns."""
-
 
 def engine_variables(
     *,
