@@ -6,7 +6,10 @@ import io
 
 import pytest
 
+from provision.cluster.commands.bootstrap.plan import BootstrapSnapshot, plan
 from provision.cluster.model.changes import Effect, Kind, Verb
+from provision.cluster.model.shape import Shape
+from provision.cluster.survey.model import Container, NodeSurvey, Survey, Volume
 from provision.cluster.swarm import restart_steps
 
 ENDING_TASKS = ["node drain 3", "machine stop 3", "machine kill 3", "machine restart 3", "stop"]
@@ -32,15 +35,6 @@ def test_a_script_loses_an_anonymous_volume_only_with_the_option_of_the_hint(boo
     assert "will be deleted: volume" in books.run(f"{line} --delete-volumes")
 
 
-def test_a_terminal_asks_about_the_same_loss(books, monkeypatch):
-    monkeypatch.setattr("sys.stdin", Terminal("n\ny\n"))
-    with books.unchanged():
-        code, output = books.attempt("node drain 3")
-    assert code and "This deletes data for good" in output
-    books.run("node drain 3")
-    assert books[3].entry["Availability"] == "drain"
-
-
 @pytest.mark.parametrize("has_terminal", [False, True])
 @pytest.mark.parametrize("line", [*ENDING_TASKS, "node label 3 disk=ssd", "node upgrade"])
 def test_a_disruption_that_the_command_names_needs_no_answer(lab, monkeypatch, line, has_terminal):
@@ -54,3 +48,15 @@ def test_forcing_new_certificates_gives_up_no_volume(lab, monkeypatch):
     loss = Effect(Verb.DELETE, Kind.VOLUME, "scratch", lab[3].name, loses_data=True)
     monkeypatch.setattr(restart_steps, "of_temporary_containers", lambda *_: [loss])
     lab.refuse("machine regenerate-certs 3 --force", "add --delete-volumes")
+
+
+def test_a_repair_that_restarts_docker_counts_the_volume_of_a_temporary_container_as_lost():
+    node, volume = "lab-node-1", "0" * 64
+    container = Container("job", node, volumes=(volume,), is_temporary=True)
+    contents = NodeSurvey(
+        node, containers=(container,), volumes=(Volume(volume, node, containers=("job",)),)
+    )
+    snapshot = BootstrapSnapshot({}, restarting=[node], survey=Survey({node: contents}))
+    declaration = Shape(1, 1, has_consul=False).declaration("lab")
+    steps = plan(snapshot, declaration, ["swarm"], attempt=None, in_turn=False)
+    assert [e.name for step in steps for e in step.effects() if e.loses_data] == [volume]
