@@ -60,3 +60,12 @@ def test_a_repair_that_restarts_docker_counts_the_volume_of_a_temporary_containe
     declaration = Shape(1, 1, has_consul=False).declaration("lab")
     steps = plan(snapshot, declaration, ["swarm"], attempt=None, in_turn=False)
     assert [e.name for step in steps for e in step.effects() if e.loses_data] == [volume]
+
+
+@pytest.mark.parametrize("line", ["monitoring install", "machine provision 3"])
+def test_a_restart_of_docker_needs_an_option_only_for_a_loss(lab, monkeypatch, line):
+    loss = Effect(Verb.DELETE, Kind.VOLUME, "scratch", lab[3].name, loses_data=True)
+    with monkeypatch.context() as patch:
+        patch.setattr(restart_steps, "of_temporary_containers", lambda *_: [loss])
+        lab.refuse(line, "add --delete-volumes")
+    lab.run(line)

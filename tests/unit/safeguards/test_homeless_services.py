@@ -12,6 +12,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands.drills import run as drills
 from provision.cluster.commands.drills.drill import DrillRun
 from provision.cluster.commands.drills.load import keep_with_data
+from provision.cluster.placement.rules import pin_of
 from provision.transport.pool import SessionPool
 
 
@@ -167,11 +168,12 @@ def test_a_restored_service_whose_volume_was_empty_starts(plain, restore):
     assert plain.running("db")
 
 
-def test_a_recovered_swarm_lets_a_service_wait_for_its_lost_node(unformed):
+@pytest.mark.parametrize("replicas", [1, 2])
+def test_a_recovered_swarm_lets_a_replica_wait_for_its_lost_node(unformed, replicas):
     lab = unformed
     lab.form(managers=3)
-    lab.create_service("db", "rows")
-    assert lab.place("db") == 3
+    lab.create_service("db", "rows", replicas=replicas)
+    assert 3 in nodes_of(lab, "db")
     lab.swarm.has_leader = False
     lab[3].power(on=False)
 
@@ -179,6 +181,10 @@ def test_a_recovered_swarm_lets_a_service_wait_for_its_lost_node(unformed):
         lab[2].entry["Role"] = lab[3].entry["Role"] = "worker"
 
     with lab.at("/swarm/init", demote_others):
-        assert "service db waits for its data" in lab.run("recover swarm --node 1 --yes")
+        output = lab.run("recover swarm --node 1 --yes")
     lab.sleep(60)
-    assert not lab.running("db")
+    assert 1 not in nodes_of(lab, "db")
+    if replicas == 1:
+        assert "service db waits for its data" in output
+    else:
+        assert pin_of(spec_of(lab, "db"))["homes"] == {"lab-node-2": 1, "lab-node-3": 1}
