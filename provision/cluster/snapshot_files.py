@@ -20,7 +20,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from provision import __version__, whole_file
-from provision.cluster.credentials import grants
 from provision.errors import DataError, Location, UsageError, did_you_mean
 from provision.machines import state
 from provision.machines.driver import SavedDisks
@@ -170,12 +169,13 @@ def unfinished(store: ClusterStore) -> list[SavedDisks]:
     return [SavedDisks(f.name.removeprefix(_UNFINISHED), f / "disks") for f in folders]
 
 
-def restore_directory(store: ClusterStore, saved: SavedCluster) -> None:
+def restore_directory(store: ClusterStore, saved: SavedCluster, keep: Sequence[str]) -> None:
     """Replace the cluster's files. It always has a state, so that a restore can be repeated.
 
-    The grants stay as they are, so that a revoked person does not come back.
+    Parameters:
+        keep: paths in the cluster's directory that stay as they are.
     """
-    kept = [*_NOT_SAVED, *grants.FOLDERS]
+    kept = [*_NOT_SAVED, *keep]
     _empty(store.directory, [store.state_file, *(store.directory / name for name in kept)])
     _copy(saved.directory, store.directory, kept)
 

@@ -13,6 +13,7 @@ from provision.cluster.cluster import Cluster, stored_declaration
 from provision.cluster.commands import power
 from provision.cluster.commands.sharing.after_restore import apply_present_grants
 from provision.cluster.connections.each_machine import on_each_machine, raise_failures
+from provision.cluster.credentials import grants
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes.machine_steps import Destroy
@@ -181,7 +182,8 @@ class Restore(Step[Operation]):
         known = dict.fromkeys([*operation.cluster.as_machines().endpoints, *self.saved.machines])
         absent = [name for name in known if name not in self.existing]
         Destroy(self.existing, absent=absent).run(operation)
-        snapshot_files.restore_directory(store, self.saved)
+        # The saved grants would bring revoked people back.
+        snapshot_files.restore_directory(store, self.saved, keep=grants.FOLDERS)
         state = store.read()
         assert state is not None
         cluster = Cluster.from_state(store, state)
