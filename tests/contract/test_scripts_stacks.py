@@ -1,4 +1,4 @@
-"""Scripts that deployed stacks with 0.5.0 still work, and a database never has two writers."""
+"""Scripts deploy a stack from several files, and data gets a second writer only with a label."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from tests.simulator.lab import DB
 __all__ = ["lab", "shop", "tools", "unformed"]
 
 WEB = {"image": "app:1", "volumes": ["uploads:/uploads"], "environment": {"CLOSES_FILES": "yes"}}
+SHARED = {"labels": {"provision.data": "shared"}}
 HOST_PORT = {"ports": [{"target": 80, "published": 80, "mode": "host"}]}
 
 
@@ -35,7 +36,8 @@ def nodes(lab):
 def test_a_second_file_adds_a_service_beside_the_first(lab, worker):
     web = from_file(lab, "web.yml", web=WEB)
     lab.run(web)
-    assert "beside service shop_web" in lab.run(from_file(lab, "worker.yml", worker=worker))
+    lab.refuse(from_file(lab, "worker.yml", worker=worker), "beside service shop_web")
+    lab.run(from_file(lab, "worker.yml", worker=worker | SHARED))
     lab.run(f"{web} --exit-on-change")
     assert nodes(lab) == {"shop_web": 1, "shop_worker": 1}
 
@@ -54,19 +56,20 @@ def test_a_second_file_with_its_own_anonymous_volume_removes_nothing(lab):
 
 def test_one_file_that_a_script_rewrites_for_each_service_removes_nothing(lab):
     lab.deploy(web=WEB)
-    lab.deploy(worker=WEB | {"environment": WEB["environment"] | {"ROLE": "worker"}})
+    lab.deploy(worker=WEB | SHARED | {"environment": WEB["environment"] | {"ROLE": "worker"}})
     assert nodes(lab).keys() == {"shop_web", "shop_worker"}
 
 
 def test_a_backup_tool_from_a_second_file_runs_beside_a_database(shop):
-    tool = {"image": "tool:1", "volumes": ["data:/backup"]}
+    tool = {"image": "tool:1", "volumes": ["data:/backup:ro"]}
     shop.run(from_file(shop, "backup.yml", tool=tool))
     assert nodes(shop) == {"shop_db": 2, "shop_tool": 2}
 
 
 def test_two_stacks_share_a_volume(lab):
     lab.deploy("shop", web=WEB)
-    assert "beside service shop_web" in lab.deploy("admin", web=WEB)
+    lab.refuse(lab.compose("admin", web=WEB), "beside service shop_web")
+    lab.deploy("admin", web=WEB | SHARED)
     assert nodes(lab) == {"shop_web": 1, "admin_web": 1}
 
 
@@ -76,9 +79,9 @@ def test_a_service_with_an_empty_volume_gets_replicas_with_a_port_on_each_node(l
     assert len({task.machine for task in lab.running()}) > 1
 
 
-def test_an_external_volume_that_nobody_has_created_is_still_created(lab):
-    lab.deploy(top={"volumes": {"uploads": {"external": True}}}, web=WEB)
-    assert nodes(lab) == {"shop_web": 1}
+def test_an_external_volume_that_nobody_has_created_is_refused(lab):
+    line = lab.compose(top={"volumes": {"uploads": {"external": True}}}, web=WEB)
+    lab.refuse(line, "does not exist")
 
 
 def test_a_constraint_moves_a_service_whose_anonymous_volume_is_empty(lab):
@@ -124,12 +127,12 @@ def test_a_renamed_database_that_closes_its_files_replaces_the_old_one_in_its_fi
     [("shop", DB | {"command": "serve -v"}), ("shop", DB | {"image": "fork:1"}), ("renamed", DB)],
 )
 def test_nothing_else_starts_on_the_open_files_of_a_database(shop, stack, service):
-    shop.refuse(shop.compose(stack, postgres=service), "has files open there, such as /data/lock")
+    shop.refuse(shop.compose(stack, postgres=service), "beside service shop_db")
 
 
 def test_the_same_server_waits_while_a_node_cannot_tell_which_files_are_open(shop):
     shop[2].answers = False
-    shop.refuse(shop.compose("renamed", db=DB), "does not tell whether it has files open")
+    shop.refuse(shop.compose("renamed", db=DB), "beside service shop_db")
     shop[2].power(on=False)
     changed = shop.compose(postgres=DB | {"command": "serve -v"})
-    shop.refuse(changed, "does not tell whether it has files open")
+    shop.refuse(changed, "beside service shop_db")

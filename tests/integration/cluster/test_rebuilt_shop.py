@@ -80,7 +80,8 @@ def test_a_rebuilt_shop_deploys_rolls_back_and_backs_up(store, tmp_path_factory,
             customer.check()
             assert "nothing to change" in shop.deploy("shop", compose(private))
             shop.deploy("shop", compose(private, EDITED="yes"))
-            shop("deploy rollback shop --to 1")
+            # Swarm may start the replicas of web on other nodes than those with their files.
+            shop("deploy rollback shop --to 1 --delete-volumes")
             assert {*"".join(inside(shop, "web", "cat /version").values())} == {"1"}
             assert "warning" not in shop("cluster backup --keep-last 1")
             customer.check()

@@ -82,7 +82,13 @@ def test_the_hint_of_status_brings_back_the_swarm_with_its_data(cluster):
     cluster.assert_data()
 
 
-@pytest.mark.parametrize("edit", [{"labels": {"provision.data": "disposable"}}, {"replicas": 2}])
+@pytest.mark.parametrize(
+    "edit",
+    [
+        {"labels": {"provision.data": "disposable"}},
+        {"labels": {"provision.data": "shared"}, "replicas": 2},
+    ],
+)
 def test_the_same_edits_now_leave_docker_running(cluster, edit):
     def engines():
         return [cluster.sh(number, "cat /run/docker.pid") for number in (1, 2, 3)]
