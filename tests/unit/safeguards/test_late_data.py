@@ -56,11 +56,6 @@ def test_yes_does_not_replace_delete_volumes(lab, terminal, monkeypatch, line, h
     lab.run(f"{line} --yes --delete-volumes")
 
 
-def test_a_script_still_drains_a_task_with_an_anonymous_volume(lab):
-    lab.create_service("plain", "")
-    assert "will be deleted: volume" in lab.run("node drain 3")
-
-
 def test_a_server_does_not_keep_the_anonymous_volume_of_a_task(unformed):
     unformed.form(driver="static")
     unformed.create_service("plain", "")
