@@ -94,7 +94,7 @@ class RunSecrets:
         found = self._found_in([*fields.values(), *of_task], known)
         if found is None:
             return event
-        changes = {
+        changes: dict[str, Any] = {
             name: found.hide_texts(value) if name in written_names else found.hide(value)
             for name, value in fields.items()
         }

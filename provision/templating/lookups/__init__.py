@@ -45,7 +45,7 @@ def find_lookup(name: str) -> Lookup:
         )
 
     def plugin(request: Request) -> list[Any]:
-        return run(request.terms, request.options, request.scope)
+        return list(run(request.terms, request.options, request.scope))
 
     if short_name.rpartition(".")[2] == "passwordstore":
         return lambda request: passwordstore(request, plugin)
