@@ -88,6 +88,7 @@ def _quoted(text: str) -> set[str]:
         text,
         repr(text)[1:-1],
         json.dumps(text)[1:-1],
+        json.dumps(json.dumps(text)[1:-1])[1:-1],
         json.dumps(text, ensure_ascii=False)[1:-1],
         text.replace("'", "''"),
         text.replace("'", "'\"'\"'"),

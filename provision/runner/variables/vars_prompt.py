@@ -15,6 +15,7 @@ from provision.runner.keywords import as_bool
 from provision.runner.variables.layers import Layers
 from provision.templating import Templar
 from provision.templating.crypt import hash_password
+from provision.templating.scope import Secrets
 from provision.terminal import clean
 
 
@@ -36,7 +37,7 @@ def ask_for_variables(
         if name in extra_vars:
             continue
         if sys.stdin.isatty():
-            answers[name] = _value_of(entry, _ask(entry))
+            answers[name] = _value_of(entry, _ask(entry, templar.secrets))
         elif "default" in entry:
             answers[name] = _value_of(entry, entry["default"])
         else:
@@ -48,10 +49,11 @@ def ask_for_variables(
     return answers
 
 
-def _ask(entry: dict[str, Any]) -> Any:
+def _ask(entry: dict[str, Any], secrets: Secrets | None) -> Any:
     default = entry.get("default")
     text = str(entry.get("prompt") or entry["name"])
     question = clean(f"{text} [{default}]: " if default is not None else f"{text}: ")
+    question = secrets.hide(question) if secrets else question
     is_private = as_bool(entry.get("private", True))
     read = getpass.getpass if is_private else input
     answer = read(question)

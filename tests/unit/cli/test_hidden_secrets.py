@@ -219,6 +219,15 @@ def test_the_default_of_a_private_prompt_is_hidden(play, monkeypatch):
     assert "the key is ********" in output
 
 
+def test_a_prompt_hides_a_default_from_a_vault(play, monkeypatch):
+    questions = []
+    monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
+    monkeypatch.setattr(getpass, "getpass", lambda question: questions.append(question) or "")
+    prompt = {"name": "token", "default": "{{ key }}"}
+    play(PRINTING[:1], options=["-e@vault.yml"], vars_prompt=[prompt])
+    assert questions == ["token [********]: "]
+
+
 def test_a_skipped_item_of_debug_shows_only_its_label(play):
     task = {"debug": None, "loop": "{{ [1, key] }}", "when": "item == 1"}
     assert SECRET not in play([{**task, "loop_control": {"label": "user"}}])

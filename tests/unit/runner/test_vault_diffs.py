@@ -89,6 +89,11 @@ def test_other_diffs_are_shown_although_the_login_and_a_condition_read_the_vault
         copy("greeting={{ greeting }}\n", when="pin is defined"),
         {"file": {"path": "{{ pin }}", "state": "directory"}},
     ]
-    output = play(tasks, greeting="hello", ansible_user="{{ database.key }}")
+    output = play(
+        tasks,
+        greeting="hello",
+        ansible_connection="{{ pin and 'local' }}",
+        ansible_pipelining=False,
+    )
     assert "+greeting=hello" in output
     assert WITHHELD_DIFF not in output
