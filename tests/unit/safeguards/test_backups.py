@@ -219,7 +219,7 @@ def test_an_unusable_backup_stops_no_service(shop, repository, monkeypatch):
     (part,) = repository.snapshots("provision-part")
     Path(repository.location, "snapshots", part["id"]).unlink()
     shop.refuse(RESTORE, "damaged", 1)
-    shop.deploy(db=DB | {"volumes": ["other:/data"]})
+    shop.run(shop.compose(db=DB | {"volumes": ["other:/data"]}) + " --delete-volumes")
     shop.refuse(RESTORE, "needs other")
     monkeypatch.setattr("provision.data.contents.FORMAT", 0)
     shop.refuse(RESTORE, "later version", 4)

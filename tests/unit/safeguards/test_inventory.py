@@ -31,7 +31,7 @@ def test_every_mount_has_a_result(unformed, monkeypatch):
     lab[1].volume_options["nas"] = {"type": "nfs", "device": ":/export"}
     lab[1].start("tool", "plain")
     lab[1].start("wanted", "labeled").labels["provision.backup"] = "/data"
-    lab.deploy("former", web=service("left:/data") | {"deploy": {"replicas": 2}})
+    lab.deploy("former", web=service("left:/data") | {"deploy": {"mode": "global"}})
     lab.run("deploy rm former --yes")
     lab.deploy(
         cache=service("cache:/data", "/srv/certs:/certs:ro", data="disposable"),
@@ -85,7 +85,7 @@ def test_images_are_saved_unless_a_public_registry_has_them(lab):
         ("built", "1", "saved: for deployments"),
         ("built", "1", "saved: for rollbacks"),
         ("public", "-", "skipped: a public registry has it"),
-        ("withdrawn", "3", "saved"),
+        ("withdrawn", "1", "saved"),
     ]
 
 
