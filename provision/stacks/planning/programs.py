@@ -31,11 +31,13 @@ class KeptVolume:
 
     Parameters:
         is_implied: only a mount inside it suggests that it is data.
+        is_only_in_image: the files mount nothing at or around it.
     """
 
     name: str
     target: str
     is_implied: bool
+    is_only_in_image: bool = False
 
 
 def renewed_targets(spec: Row) -> list[str]:
@@ -75,7 +77,8 @@ def needs_new_volume(
             return False  # It is a database.
         program = _program(plan, task, source)
     # A volume that the files ask for may have the first contents of data, which are saved later.
-    if program and not program.later_file and volume.is_implied:
+    is_asked_for = not (volume.is_implied or volume.is_only_in_image)
+    if program and not program.later_file and not is_asked_for:
         _name_generated_files(plan, spec, volume, program)
         return True
     # A rollback returns to a release's volumes, and reads no file that could choose.
