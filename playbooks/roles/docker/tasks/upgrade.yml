@@ -35,9 +35,10 @@
     docker_table: "{{ docker_policy.stdout | regex_findall('(?m)^ (?:[*]{3}| {3}) (\\S+) ') }}"
     docker_candidate: "{{ docker_policy.stdout | regex_findall('Candidate: (\\S+)') | first }}"
     docker_present: "{{ docker_policy.stdout | regex_findall('Installed: (\\S+)') | first }}"
+    docker_newest_row: "{{ docker_table.index(docker_candidate) if docker_candidate in docker_table else 0 }}"
+    docker_oldest_row: "{{ docker_table.index(docker_present) if docker_present in docker_table else docker_table | length }}"
     docker_selected: >-
-      {{ docker_table[(docker_table.index(docker_candidate) if docker_candidate in docker_table else 0):
-                      (docker_table + [docker_present]).index(docker_present) + 1]
+      {{ docker_table[docker_newest_row | int : docker_oldest_row | int + 1]
          | select('match', '(\d+:)?' ~ docker_wanted_version | regex_escape ~ '(?![\d:])') | first | default('') }}
   block:
     - name: List the available versions
