@@ -218,7 +218,7 @@ def test_shipped_playbooks_keep_provisions_own_login(project, machine, monkeypat
     cluster.variables = {"ansible_host": "192.0.2.9", "ansible_user": "other", "kept": 1}
 
     def check(loaded, inventory, options, **_):
-        assert options.extra_vars == {"kept": 1}
+        assert options.extra_vars == {"kept": 1, "provision_created_machines": ["web"]}
         assert inventory.hosts["web"].vars["ansible_become_password"] == "secret"
         raise InterruptedError
 
