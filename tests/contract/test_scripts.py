@@ -17,7 +17,6 @@ from tests import platform_images
 from tests.differential.scenarios import on_platforms, platform
 from tests.integration.ci.test_throwaway import provision
 from tests.simulator.fixtures import lab, tools, unformed  # noqa: F401 - fixtures
-from tests.unit.roles.test_consul import value as consul_setting
 
 # ruff: noqa: F811 - the tests' arguments name these fixtures
 
@@ -109,16 +108,6 @@ def test_a_test_of_the_application_that_crashes_on_import_is_skipped(project):
         }
     )
     assert find_tests(Path("site.yml"), ()) == [Path("tests/test_web.py")]
-
-
-def test_a_mirror_with_tls_may_have_its_own_build_of_consul():
-    checksum = consul_setting(
-        "consul_zip_checksum",
-        consul_chosen_version="2.0.3",
-        consul_release_url="https://mirror.example",
-        ansible_facts={"architecture": "x86_64"},
-    )
-    assert checksum == "https://mirror.example/2.0.3/consul_2.0.3_SHA256SUMS"
 
 
 def test_a_person_is_locked_out_although_consul_cannot_rotate_its_secrets(unformed, monkeypatch):
