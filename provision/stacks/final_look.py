@@ -7,14 +7,14 @@ the disks, and takes from a plan only the files that the user has given up.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 
 from provision.access.homes import Copies, Copy
 from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS, may_hold_data
 from provision.errors import TaskFailed
 from provision.stacks.snapshot import Container, Mount
-from provision.stacks.specs import SCRATCH, Row, is_disposable, is_within
+from provision.stacks.specs import SCRATCH, Row, image_of, is_disposable, is_within, repository
 from provision.terminal import clean
 
 
@@ -62,10 +62,13 @@ class Unseen:
     source: str
     target: str
     path: str = ""
+    is_late: bool = field(default=False, compare=False)
 
     def __str__(self) -> str:
         place = self.path or self.source
         text = f"{place} on {self.node}, for {self.target} of service {self.service}"
+        if self.is_late:
+            text += ", which saved them only as it ended"
         if ANONYMOUS.fullmatch(self.source):
             return f"{text}, until Swarm deletes that anonymous volume"
         return text
@@ -165,7 +168,15 @@ def saved_late(before: Sight, after: Sight, services: Collection[str]) -> Iterat
         filled[node] = {source: copies[source] for source in were_empty}
     running = [container for container in before.containers if container.is_running]
     examined = [container for container in running if container.node in before.copies]
-    yield from abandoned(Sight(examined, filled, before.specs), after, services)
+    for files in abandoned(Sight(examined, filled, before.specs), after, services):
+        yield replace(files, is_late=True)
+
+
+def goes_on(before: Sight, after: Sight, service: str) -> bool:
+    """Return whether a service still exists, or a new one runs its image in its place."""
+    image = repository(image_of(before.specs[service]))
+    heirs = _heirs(before, after, service)
+    return service in heirs or any(repository(image_of(after.specs[h])) == image for h in heirs)
 
 
 def _is_mounted(after: Sight, node: str, volume: str) -> bool:

@@ -88,6 +88,7 @@ def test_a_constraint_moves_a_service_whose_anonymous_volume_is_empty(lab):
     for node in (1, 2):
         placement = {"placement": {"constraints": [f"node.hostname==lab-node-{node}"]}}
         lab.run(lab.compose(web=WEB | {"volumes": ["/cache"], "deploy": placement}))
+        lab.running()[0].write = lambda: None  # It saves no file as it stops either.
     assert nodes(lab) == {"shop_web": 2}
 
 

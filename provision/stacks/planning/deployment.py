@@ -54,7 +54,9 @@ def plan_deployment(snapshot: StackSnapshot, request: StackRequest) -> StackPlan
 
     absent = [name for name in snapshot.running if name not in _service_names(stack)]
     pruned = absent if request.options.prune else []
-    rollout = Rollout(plan, replace(request, stack=stack), images, pruned, stack.inactive)
+    rollout = Rollout(
+        plan, replace(request, stack=stack), images, pruned, stack.inactive, request.stack.services
+    )
     with mistakes.collect():
         check_stack(declared, _objects_without(snapshot, rollout.leaving))
     mistakes.raise_all()

@@ -141,10 +141,13 @@ def _name_displaced_data(plan: StackPlan, outcome: Outcome, old: Row, new: Row) 
             continue
 
         problem = f"service {name} no longer has {source} on {', '.join(nodes)} at {target}"
+        remedy = f"to keep them, mount {source} at {target} again"
+        is_other_volume = bool(new_source) and "/" not in source + new_source
         if target in kept_volumes(old) and target not in new_mounts:
-            plan.lose(source, nodes, problem, f"to keep them, undo the edit, or else {DISPOSE}")
-        else:
-            plan.lose(source, nodes, problem, f"to keep them, mount {source} at {target} again")
+            remedy = f"to keep them, undo the edit, or else {DISPOSE}"
+        elif is_other_volume and target not in kept_volumes(new):
+            remedy += f", for example with `name: {source}` in the new volume"
+        plan.lose(source, nodes, problem, remedy)
 
 
 def _has_outdated_program(

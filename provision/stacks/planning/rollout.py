@@ -107,6 +107,7 @@ class Rollout:
         request: has the wanted services, with their final images. Their Specs are changed.
         leaving: the services to remove. Renamed ones are added.
         named: services that stay as they are, and may share data with the wanted ones.
+        written: the wanted services as their files have them.
     """
 
     def __init__(
@@ -116,12 +117,14 @@ class Rollout:
         images: Images,
         leaving: Collection[str],
         named: Collection[str],
+        written: Collection[Row] = (),
     ) -> None:
         self._plan = plan
         self._snapshot = plan.snapshot
         self._request = request
         self._images = images
         self._named = named
+        self._written = written
         self._timeout = request.options.timeout
         self._specs = {spec["Name"]: spec for spec in request.stack.services}
         self._services = ServiceChanges(plan)
@@ -174,7 +177,7 @@ class Rollout:
         left_behind.name_unseen_files(plan, replace(outcome, restarted=self._services.disturbed))
         refuse_losses(plan, self._request)
         if self._specs and not self._request.options.detach:
-            steps += self._check_result(placement, is_unproven)
+            steps += self._check_result(placement, outcome, is_unproven)
         return steps
 
     def _former_name(self, name: str) -> str:
@@ -211,7 +214,9 @@ class Rollout:
         live = self._snapshot.live
         is_from_files = bool(self._request.stack.files)
         specs = self._specs.values()
-        kept_volumes = volumes.Volumes(self._plan, self._images, specs, renews=is_from_files)
+        kept_volumes = volumes.Volumes(
+            self._plan, self._images, specs, renews=is_from_files, written=self._written
+        )
         # All services get their present volumes first, so that no new volume takes such a name.
         for name, spec in self._specs.items():
             old = live.get(self._former_name(name))
@@ -444,7 +449,9 @@ class Rollout:
         # Sending it would make finished tasks run again.
         return not is_job(spec) and not self._snapshot.health(spec["Name"]).finished
 
-    def _check_result(self, placement: Placement, is_unproven: bool) -> Iterator[Step]:
+    def _check_result(
+        self, placement: Placement, outcome: left_behind.Outcome, is_unproven: bool
+    ) -> Iterator[Step]:
         """Yield the steps that check the tasks, their mounts and their ports at the end."""
         reason = placement.why_waiting(self._specs)
         if reason:
@@ -454,7 +461,10 @@ class Rollout:
         yield self._await(self._specs, is_unproven)
         if self._plan.diff and self._snapshot.copies:
             yield LookAgain(
-                self._snapshot, self._plan.left_behind, self._request.options.delete_volumes
+                self._snapshot,
+                self._plan.left_behind,
+                self._request.options.delete_volumes,
+                outcome.rescued,
             )
         on_host = [name for name, spec in self._specs.items() if _uses_host_network(spec)]
         serving = [

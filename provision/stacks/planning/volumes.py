@@ -82,6 +82,7 @@ def _is_below_data(spec: Row, target: str) -> bool:
 
 
 def _is_below_mount(spec: Row, target: str) -> bool:
+    """Return whether a service has a mount at a path, or around it."""
     return any(is_within(target, outer) for outer in mounts(spec))
 
 
@@ -185,6 +186,7 @@ class Volumes:
 
     Parameters:
         renews: a new image may get a new volume. A rollback has the volumes of its release.
+        written: the services as their files have them, without the volumes that they inherit.
 
     Attributes:
         moves: the steps that rescue the files of running services, by service.
@@ -192,9 +194,16 @@ class Volumes:
     """
 
     def __init__(
-        self, plan: StackPlan, images: Images, specs: Iterable[Row], *, renews: bool = True
+        self,
+        plan: StackPlan,
+        images: Images,
+        specs: Iterable[Row],
+        *,
+        renews: bool = True,
+        written: Iterable[Row] = (),
     ) -> None:
         self._renews = renews
+        self._written = {spec["Name"]: spec for spec in written}
         self.renewed: set[str] = set()
         self._plan = plan
         self._snapshot = plan.snapshot
@@ -290,8 +299,10 @@ class Volumes:
             if f"-{version}" in mount["Source"]:  # This image has filled it.
                 continue
             is_implied = target in image.volumes and _has_mount_inside(spec, target)
-            volume = KeptVolume(mount["Source"], target, is_implied)
-            is_half_renewed = is_implied and self._was_set_aside(old, target)
+            is_only_in_image = not _is_below_mount(self._written.get(name, spec), target)
+            volume = KeptVolume(mount["Source"], target, is_implied, is_only_in_image)
+            may_be_renewed = is_implied or is_only_in_image
+            is_half_renewed = may_be_renewed and self._was_set_aside(old, target)
             if is_half_renewed or needs_new_volume(self._plan, spec, old, volume, image):
                 new_volume = kept_name(f"{name}-{version}", target)
                 self._mount(spec, target, new_volume)
@@ -315,9 +326,8 @@ class Volumes:
         if not (has_data or can_keep):
             return []  # Its image need not be pulled to read its VOLUMEs.
         image = self._images.details(spec, pulls=True)
-        targets = []
-        if image:
-            targets += [target for target in image.volumes if self._is_data_volume(spec, target)]
+        declared = image.volumes if image else self._present_image_volumes(former)
+        targets = [target for target in declared if self._is_data_volume(spec, target)]
         for target, mount in mounts(spec).items():
             if not is_anonymous(mount) or SCRATCH.fullmatch(target):
                 continue
@@ -331,6 +341,20 @@ class Volumes:
                     )
                 )
         return targets
+
+    def _present_image_volumes(self, service: str) -> list[str]:
+        """Return the unnamed ``VOLUME``s of a running service that its image does not fill.
+
+        A new image that no node has yet, as in a dry run, is likely to declare the same ones.
+        """
+        old = self._snapshot.running.get(service, {})
+        targets = set()
+        for task in self._snapshot.containers_of(service) if old else ():
+            for target in task.sources.keys() - mounts(old).keys():
+                is_filled = self._plan.ask(AskFiles(task.image_id, target))
+                if not is_filled or _is_below_data(old, target):
+                    targets.add(target)
+        return sorted(targets)
 
     def _is_data_volume(self, spec: Row, target: str) -> bool:
         """Return whether a ``VOLUME`` of a service's image, which it does not mount, is kept."""
@@ -496,7 +520,7 @@ class Volumes:
         if not has_files:  # Only the check after the deployment can tell whether it gets any.
             self._plan.say(Notice.note(problem))
             if is_program:
-                self._plan.leave(source, [node])
+                self._plan.leave(separate_volume, [node])
         elif is_needed and not (
             is_program or has_only_files_of_image(self._plan, container, target)
         ):

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Collection, Iterable
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
 
 from provision.access import homes
 from provision.access.swarm_reader import SwarmReader, rows_of
@@ -16,7 +16,7 @@ from provision.stacks import final_look
 from provision.stacks.final_look import Sight
 from provision.stacks.nodes import Nodes
 from provision.stacks.observe import read_container
-from provision.stacks.snapshot import StackSnapshot
+from provision.stacks.snapshot import Container, StackSnapshot
 from provision.stacks.specs import Row, stack_of
 from provision.stacks.steps import Step
 
@@ -51,11 +51,13 @@ class LookAgain(Step):
     Parameters:
         named: the nodes and sources that the tasks need not see.
         accepts_losses: the user does without the files that tasks save only as they stop.
+        renamed: the new names of anonymous volumes, to which their tasks have gone on writing.
     """
 
     before: StackSnapshot = field(repr=False)
     named: Collection[tuple[str, str]]
     accepts_losses: bool = False
+    renamed: Mapping[str, str] = field(default_factory=dict)
     reports_itself = True
 
     def describe(self) -> str:
@@ -64,6 +66,7 @@ class LookAgain(Step):
     def run(self, nodes: Nodes) -> None:
         snapshot = self.before
         earlier = [c for name in snapshot.running for c in snapshot.containers_of(name)]
+        earlier = [self._with_new_names(container) for container in earlier]
         before = Sight(earlier, snapshot.copies, _specs(snapshot.objects.services, nodes.stack))
         after = _look(nodes, final_look.still_empty(before))
         for node in sorted(
@@ -85,19 +88,24 @@ class LookAgain(Step):
         late = final_look.saved_late(before, after, changed)
         for files in sorted(set(late), key=str):
             # The files of a removed service are meant to stay behind.
-            is_needed = files.service in after.specs and not self.accepts_losses
+            is_needed = final_look.goes_on(before, after, files.service) and not self.accepts_losses
             if is_needed:
                 unseen.append(files)
             elif (files.node, files.source) not in self.named:
-                nodes.progress(
-                    Notice.warning(
-                        f"files that a task has saved as it ended stay behind in {files}"
-                    )
-                )
+                nodes.progress(Notice.warning(f"files stay behind in {files}"))
         final_look.require_none(
             [files for files in unseen if (files.node, files.source) not in self.named],
             "copy them to a safe place, or mount them again, before you deploy anything else",
         )
+
+    def _with_new_names(self, container: Container) -> Container:
+        """Return a container whose empty volumes have the names under which they may get files."""
+        mounts = []
+        for mount in container.mounts:
+            is_empty = not self.before.has_files(container.node, mount.source)
+            name = self.renamed.get(mount.source) if is_empty else None
+            mounts.append(replace(mount, source=name) if name else mount)
+        return replace(container, mounts=mounts)
 
 
 def _tasks(sight: Sight, service: str) -> tuple[Row, Row] | None:

@@ -113,3 +113,22 @@ def test_a_slow_task_has_ended_before_its_successor_starts(lab, grace, stops_fir
     assert ("Stopped service shop_db" in lab.deploy(db=slow | EDITED)) == stops_first
     assert lab.place("shop_db") and not lab.overlaps
     assert "nothing to change" in lab.deploy(db=slow | EDITED)
+
+
+def test_a_new_image_replaces_the_program_that_the_old_one_has_copied_to_its_volume(lab):
+    for version in ("one", "two"):
+        lab.push(f"blog:{version}", f"{version} /html")
+    blog = {"environment": {"CLOSES_FILES": "yes", "PROGRAM": "/html"}}
+    lab.deploy(web=blog | {"image": "blog:one"})
+    lab.deploy(web=blog | {"image": "blog:two"})
+    assert lab.running()[0].program.read_text().startswith("two")
+    lab.run("deploy rollback shop")
+    (lab.running()[0].folder("/html") / "upload").touch()
+    lab.refuse(lab.compose(web=blog | {"image": "blog:two"}), "provision.renew")
+
+
+def test_a_first_file_in_an_abandoned_anonymous_volume_fails_the_deployment(lab):
+    lab.create_service("shop_db", "")
+    for file in lab.running()[0].folder("/data").iterdir():
+        file.unlink()
+    assert "only as it ended" in lab.run(lab.compose(db=DB | {"volumes": ["./data:/data"]}), 2)
