@@ -8,15 +8,15 @@ import re
 from dataclasses import dataclass
 
 STEPS = {
+    "create_volume": r"`provision (?:--cluster \S+ )?(ssh \S+ sudo docker volume create \S+)`",
     "run": r"`provision (?:--cluster \S+ )?([^`]+)`",
-    "wait": r"wait until it has stopped",
+    "accept": r"add --delete-volumes",
     "prune": r"(?:add|with) --prune",
     "keep_in_files": r"keep \S+ in the files",
     "label": r"add the label `provision.data: (\w+)`",
     "constrain": r"constrain it to its nodes",
-    "restore_constraints": r"come back with its earlier constraints",
-    "name_volume": r"give the volume a name|mount a named volume there",
-    "undo": r"undo the edit",
+    "name_volume": r"give the volume a name|mount a (?:new )?named volume at",
+    "undo": r"undo the edit|mount \S+ (?:at \S+ )?again|let it run on that node",
     "renew": r"add the label `provision.renew: (\S+)`",
     "rename_volume": r"give the volume another name",
     "rename_service": r"give the service another name",
@@ -27,11 +27,10 @@ STEPS = {
 _REMARKS = (
     # These only explain.
     "^if this is a rename$",
-    "then loses what|that replaces what",
     "hostname may contain the domain",
     "was rolled back to its previous version",
     # The story is sure of its names, and does these things by itself.
-    "did you mean|check its name",
+    "did you mean|check its name|constrain it to (?!its)|if both may write, deploy files",
     "keep one replica|restore deploy.mode|rename or add one service per deployment",
     "add `provision.compose: 1`",  # Like the edit `change`, it replaces the tasks.
     "repeat this command when it is back",
@@ -40,7 +39,7 @@ _REMARKS = (
     # No story has a shared device, a program with a configuration, or a loss that nobody foresaw.
     "if all nodes reach that device|mount the device on the node",
     "mount the volume that stays behind",
-    "to use them, mount the volume",  # No new service wants the rows of a removed one.
+    "to use them, mount|deploy it as",  # No new service wants the rows of a removed one.
     "add :ro|add the label `provision.seed",  # The mounts of the setting `volumes` have no rows.
 )
 

@@ -4,11 +4,13 @@ Its rules, from the strictest:
 
 1. A row in a named volume or a folder never vanishes from the disks.
 2. A row of a service with a home is seen by each task that is tied to that data.
-3. A service goes on seeing each row that it has seen, unless the command that takes it away warns
-   of a loss, and names the row's place.
+3. A service goes on seeing each row that it has seen, unless the user has given that row up.
+
+No warning excuses a lost row or a second writer. A user gives rows up with the label for disposable
+data, by removing their service, or with --delete-volumes after a refusal has named their place.
 
 A program that saves only when it stops has its new rows in memory. They count like any others,
-unless it crashes, or a warning says that its first file has stayed behind.
+unless it crashes. If its first file stays behind, which no plan can foresee, the command fails.
 
 A task also runs the program of its image, unless a warning has said that it is not updated.
 """
@@ -17,18 +19,8 @@ import re
 from collections import defaultdict
 from dataclasses import dataclass
 
-_WARNING = re.compile(
-    r"warning: .*(?:\n +.*)*"
-    # An anonymous volume has got a name, or is left by `deploy rm` under that name.
-    r"|Kept the files in .*|note: \S+-[0-9a-f]{6} of service \S+ stays behind"
-    # A rollback has removed a job, and with it the last service.
-    r"|does not run again.*\nnote: .* stays behind"
-)
-_LOSS = re.compile(
-    "Kept the files|stays? behind|are lost|starts? without|no longer (has|sees)"
-    "|do(es)? not (get|see)"
-)
-_FIRST_FILE = re.compile(r"saved as it ended stay behind in .* of service ([\w-]+)")
+_UNSEEN = re.compile(r"no task sees these files.*((?:\n  .*)+)")
+_FIRST_FILE = re.compile(r"of service ([\w-]+), which saved them only as it ended")
 _OLD_PROGRAM = re.compile(r"warning: service (\S+) keeps .*program .*is not updated")
 _UNNAMED = ("anonymous", "below", "above", "beside")
 
@@ -39,14 +31,17 @@ class Claim:
 
     Parameters:
         place: matches a text that says where the row is.
+        store: the data that its file has named. A removed service may return with other data.
         read_from: the store of a reader, which leaves nothing behind if its file names another.
         job: the name of a job. Under another name it is a new one, because it runs again.
     """
 
     place: str
+    store: str
     read_from: str = ""
     job: str = ""
     is_excused: bool = False
+    was_removed: bool = False
 
 
 class Ledger:
@@ -59,7 +54,6 @@ class Ledger:
         copies: the nodes on which each store was used.
         writers: the pairs of services that may write to the same files.
         outdated: the services that may run the program of an earlier image.
-        premature: the former name of each service that has started beside it, with a warning.
         given_names: the store that a service has given its anonymous volume, by its number.
     """
 
@@ -67,8 +61,8 @@ class Ledger:
         self.rows, self.durable, self.copies = defaultdict(set), set(), defaultdict(set)
         self.homeless, self.writers, self.given_names = set(), set(), {}
         self._at_home, self._claims, self._written = set(), defaultdict(dict), set()
-        self._warnings, self._is_disturbed = [], False
-        self.premature, self.outdated, self._disposable = {}, set(), set()
+        self._given_up, self._is_disturbed = [], False
+        self.outdated, self._disposable = set(), set()
         self._unsaved, self._seen, self._awaited = defaultdict(set), {}, {}
 
     def add(self, store, node, row):
@@ -86,18 +80,27 @@ class Ledger:
         is_constrained = service.node or "deploy.placement" in service.settings
         if service.label == "disposable":
             self._disposable.add(pair)
-        if service.storage == "beside" or "global" in service.mode or pair in self._disposable:
+        is_per_task = service.storage == "beside" and service.replicas > 1
+        if is_per_task or "global" in service.mode or pair in self._disposable:
             self.homeless.add(pair)
         elif (is_follower or service.reads) and is_constrained:
             self.homeless.add(pair)  # Its constraints outrank the home of data that is not its own.
         elif service.replicas > 1 and (is_follower or pair not in self._at_home):
             self.homeless.add(pair)
 
-    def hear(self, output):
-        """Note the warnings of a command that was no dry run."""
-        assert "no task sees" not in output, "the plan has not foreseen a loss"
-        self._warnings += filter(_LOSS.search, _WARNING.findall(output))
+    def accept(self, losses):
+        """Note that the user has read of some losses in a refusal, and added --delete-volumes."""
+        self._given_up.append(losses)
+
+    def hear(self, output, *, accepts_losses):
+        """Note what a command that was no dry run says about programs and first files."""
         self.outdated.update(_OLD_PROGRAM.findall(output))
+        unseen = "".join(_UNSEEN.findall(output)).strip()
+        for line in unseen.splitlines():
+            assert _FIRST_FILE.search(line), "the plan has not foreseen a loss"
+        if not (unseen or accepts_losses):
+            return
+        self._given_up += filter(_FIRST_FILE.search, output.splitlines())
         for service in _FIRST_FILE.findall(output):
             own = (rows for task, rows in self._unsaved.items() if task.startswith(f"{service}."))
             left = set().union(*own)
@@ -151,18 +154,15 @@ class Ledger:
             services = tuple(name.partition(".")[0] for name in pair)
             assert services in self.writers, f"two writers: {pair}"
         self._note_lone_followers(specs)
-        present = {*specs, *(task.service for task in sight.tasks)}
-        tasks = [task for task in sight.tasks if self.premature.get(task.service) not in present]
-        for task in tasks:
+        for task in sight.tasks:
             is_current = task.program in ("", task.version)
             assert is_current or task.service in self.outdated, f"{task.name} runs an old program"
             if _has_lasting_data(task) and _pair(task.environment) not in self.homeless:
                 missing = self._due(task, self.rows[task.environment["STORE"]]) - set(task.rows)
                 assert not missing, f"{task.name} on node {task.node} lacks rows"
-        tasks = [task for task in tasks if task.service in specs]
+        tasks = [task for task in sight.tasks if task.service in specs]
         self._check_awaited(tasks)
-        twins = [task for task in sight.tasks if self.premature.get(task.service) in present]
-        self._check_claims(tasks, twins, specs)
+        self._check_claims(tasks, specs)
         for task in tasks:
             self._acknowledge(task)
 
@@ -180,36 +180,44 @@ class Ledger:
                 assert not missing, f"{own[0].service} lacks the rows that a hint has promised"
 
     def _note_lone_followers(self, specs):
-        environments = list(map(_environment, specs.values()))
+        environments = list(map(environment_of, specs.values()))
         followers = {_pair(e) for e in environments if "JOB" in e or _is_reader(e)}
         leaders = set(map(_pair, environments)) - followers - self.homeless
         stores = {store for _, store in leaders}
         self.homeless |= {pair for pair in followers if pair[1] not in stores}
 
-    def _check_claims(self, tasks, twins, specs):
-        """Check rule 3. ``twins`` are the tasks that run beside those of their former names."""
-        deployed = {_pair(_environment(spec))[0] for spec in specs.values()}
-        warnings, self._warnings = "\n".join(self._warnings), []
+    def _check_claims(self, tasks, specs):
+        """Check rule 3."""
+        deployed = {_pair(environment_of(spec))[0] for spec in specs.values()}
+        given_up, self._given_up = "\n".join(self._given_up), []
         seen = {row for task in tasks for row in task.visible}
         for number, claims in self._claims.items():
             own = [task for task in tasks if _pair(task.environment)[0] == number]
             visible = {row for task in own for row in task.visible}
-            own_twins = (task for task in twins if _pair(task.environment)[0] == number)
-            with_twin = {row for task in own_twins for row in task.visible}
             stores = {task.environment["STORE"] for task in own}
+            # The constraints of a reader outrank the home of data that is not its own.
+            is_free = any(
+                _is_reader(task.environment) and _pair(task.environment) in self.homeless
+                for task in own
+            )
+            given_name = self.given_names.get(number)
+            has_left_given_name = given_name and re.search(rf"_{given_name}\b", given_up)
+            is_disposable = any((number, store) in self._disposable for store in stores)
             for row, claim in list(claims.items()):
+                is_gone = number not in deployed or bool(claim.job and claim.job not in specs)
+                claim.was_removed |= is_gone
                 # A removed service leaves nothing behind that the others go on seeing.
-                is_gone = number not in deployed or (claim.job and claim.job not in specs)
                 is_removed = is_gone and (row not in self.durable or row in seen)
-                is_named = re.search(claim.place, warnings)
-                is_redirected = claim.read_from and stores - {claim.read_from}
-                is_disposable = any((number, store) in self._disposable for store in stores)
-                if self._is_disturbed or is_removed or is_named or is_redirected or is_disposable:
+                is_accepted = re.search(claim.place, given_up) or has_left_given_name
+                has_other_data = (claim.read_from or claim.was_removed) and stores - {claim.store}
+                if self._is_disturbed or is_removed or is_accepted:
+                    claim.is_excused = True
+                if has_other_data or is_free or is_disposable:
                     claim.is_excused = True
                 if row in visible:
-                    claim.is_excused = False
-                elif own and row not in with_twin:
-                    problem = f"{own[0].service} has left rows in {claim.place} without a warning"
+                    claim.is_excused = claim.was_removed = False
+                elif own:
+                    problem = f"{own[0].service} has left rows in {claim.place} without consent"
                     assert claim.is_excused, problem
                     del claims[row]
 
@@ -224,7 +232,7 @@ class Ledger:
             place += rf"|_{self.given_names[number]}\b"  # A rollback keeps that volume.
         self._seen[store, task.node] = {*self._written.intersection(task.rows), task.written} - {""}
         for row in self._seen[store, task.node]:
-            self._claims[number][row] = Claim(place, read_from, task.service * task.is_job)
+            self._claims[number][row] = Claim(place, store, read_from, task.service * task.is_job)
         if not task.written:
             return
         self._written.add(task.written)
@@ -237,7 +245,7 @@ class Ledger:
             self.durable.add(task.written)
 
 
-def _environment(spec):
+def environment_of(spec):
     return dict(text.partition("=")[::2] for text in spec["TaskTemplate"]["ContainerSpec"]["Env"])
 
 
@@ -256,9 +264,7 @@ def _pair(environment):
 
 def _place(environment):
     """Return a pattern for a volume or folder, or for an anonymous volume's target or new name."""
-    if _is_reader(environment):
-        return rf"[-_/]{environment['STORE']}\b|where it does not see what"
-    if environment["STORAGE"] not in _UNNAMED:
+    if _is_reader(environment) or environment["STORAGE"] not in _UNNAMED:
         return rf"[-_/]{environment['STORE']}\b"
     target = environment["DATA"]
     return rf"(?<![\w/]){target}(?![\w/])|_{target[1:].replace('/', '-')}-[0-9a-f]{{6}}"

@@ -365,5 +365,5 @@ def _tell(lab, files, folder, number, plot):
         log = [str(plot), *story.witness.log, traceback.format_exc()]
         (folder / f"{world.stack}.log").write_text("\n".join(log))
     for stack in story.witness.stacks:
-        assert stack.run("rm", "--yes").code == 0
+        assert stack.insist("rm", "--yes").code == 0
     return counts

@@ -80,6 +80,7 @@ PITFALLS = [
     (([replace(_REDIS, storage="shared")], False), [Edit("rename_stack")]),
     (([Kind("memory")], False), [Edit("leave_memory"), Edit("change")]),
     (([Kind("program")], False), [Edit("rebuild")]),
+    (([Kind("beside")], False), [Edit("change"), Edit("scale")]),
 ]
 """Plots with the edits that have once lost rows, or kept an old program, with exit code 0."""
 
@@ -91,15 +92,15 @@ def _plot(kind, *edits):
 _GLOBAL = Edit("change", choice=1, setting="deploy.mode")
 HINTED = {
     "run": _plot(replace(_REDIS, node=1), Edit("change"), Edit("constrain", choice=1, follows=1)),
-    "wait": _plot(replace(_REDIS, storage="below"), Edit("rename_changed")),
+    "create_volume": _plot(Kind(), Edit("add", kind=Kind("missing"), follows=1)),
+    "accept": _plot(_REDIS, Edit("change"), Edit("switch_data", follows=3)),
     "prune": _plot(Kind(), Edit("rename_changed")),
     "keep_in_files": _plot(Kind(), Edit("add_file", choice=1, follows=1)),
     "label": _plot(Kind("shared"), Edit("add_stack", follows=1)),
     "constrain": _plot(
         Kind(replicas=2, node=1), Edit("constrain", choice=9), Edit("change", follows=2)
     ),
-    "restore_constraints": _plot(Kind(mode="global", node=1), Edit("constrain", 0, 1, follows=1)),
-    "name_volume": _plot(Kind("beside"), Edit("change", follows=2)),
+    "name_volume": _plot(Kind(), Edit("add", kind=Kind("anonymous", replicas=2), follows=1)),
     "undo": _plot(Kind(), Edit("freeze"), Edit("constrain", choice=1, follows=1)),
     "renew": _plot(
         Kind("program", replicas=0),
@@ -112,7 +113,6 @@ HINTED = {
     "rename_service": _plot(_REDIS, replace(_GLOBAL, follows=1)),
     "remove_service": _plot(_REDIS, replace(_GLOBAL, follows=3)),
     "rollback": _plot(_REDIS, Edit("fail", choice=2, follows=1)),
-    "undo_rollback": _plot(_REDIS, Edit("rename_changed"), Edit("roll_back")),
     "gather": _plot(Kind(replicas=2), Edit("move", follows=3)),
     "start_without": _plot(Kind(), Edit("move"), Edit("outage", choice=2, follows=1)),
     "status": _plot(replace(_REDIS, storage="disk"), Edit("lose_disk")),

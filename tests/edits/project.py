@@ -76,7 +76,7 @@ class Service:
         """Return whether one task at a time has its lasting data, and gets the time to save it."""
         is_alone = self.mode == "replicated" and self.replicas < 2
         is_alone &= self.settings.get("deploy.mode") != "global"
-        is_lasting = self.storage not in ("none", "beside", "memory") and not self.reads
+        is_lasting = self.storage not in ("none", "memory") and not self.reads
         is_killed = self.settings.get("stop_signal") == "SIGKILL"
         return self.saves and is_alone and is_lasting and not is_killed
 

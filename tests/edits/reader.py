@@ -12,7 +12,7 @@ _MOST_WAYS = 3
 """The number of ways that are taken in a row. One can lead to the advice for the next."""
 
 _IN_TIME = ("name_volume", "constrain")
-"""The steps that avoid a loss if they are taken before the deployment that warns of it."""
+"""The steps that avoid a loss if they are taken before the deployment that is refused for it."""
 
 
 class Reader:
@@ -27,6 +27,7 @@ class Reader:
         self.story, self.attempt, self.stack = story, attempt, attempt.stack
         self.witness, self.world, self.ledger = story.witness, story.world, story.ledger
         self.choice, self.prunes, self.files = story.edit.follows, attempt.prunes, attempt.files
+        self.accepts = False
 
     def follow(self, edit):
         """Take one way after another. Each has to end the problem for which it was offered."""
@@ -43,21 +44,25 @@ class Reader:
             if not way:
                 stack.services = present
                 return
+            self.witness.counts["overcome"] += bool(self.attempt.result.code)
             stack.is_settled |= bool(self.files)  # --prune would remove the other files' services.
-            result = stack.deploy(edit, prunes=self.prunes, files=self.files)
+            result = stack.deploy(
+                edit, prunes=self.prunes, files=self.files, insists=False, accepts=self.accepts
+            )
             stack.is_settled &= not self.files
             if result.code is None:
                 return
-            repeated = [(other.problem, other.text) for other in ways_in(result.output)]
-            assert (way.problem, way.text) not in repeated, f"this has not helped: {way.text}"
+            repeated = ways_in(result.output)
+            assert way not in repeated, f"this has not helped: {way.text}"
             self.attempt = self.witness.attempt
+            self.accepts &= bool(result.code)  # Consent is for one deployment.
 
     def prevent(self):
         """Edit the files as the attempt, which was a dry run, advises. Return the problem or ""."""
         ways = ways_in(self.attempt.result.output)
         way = self._take_one([way for way in ways if way.steps[0].name in _IN_TIME])
         # The other replicas still lose their own files.
-        return way.problem if way and self.service.is_single else ""
+        return way.details if way and self.service.is_single else ""
 
     def _take_one(self, ways):
         """Take the steps of a way that suits, and return it. A rename is finished first."""
@@ -82,7 +87,9 @@ class Reader:
     def _named_service(self):
         """Return the name and the service in the files that the problem mentions first."""
         prefix = re.escape(self.stack.full(""))
-        for name in re.findall(rf"service {prefix}(\w+)", self.way.problem):
+        if self.way.details.count("\n") > 1 and "without some of its files" in self.way.problem:
+            return "", None  # The hint does not say which of several losses a way is for.
+        for name in re.findall(rf"service {prefix}(\w+)", self.way.problem + self.way.details):
             if name in self.stack.services:
                 return name, self.stack.services[name]
         return "", None
@@ -154,8 +161,8 @@ class Reader:
             raise Stuck
         self.ledger.choose(service, node)
 
-    def wait(self):
-        return partial(self.world.await_stop, self.stack.full(self.name))
+    def create_volume(self, command):
+        return partial(self.witness.create_volume, self.stack.folder, command)
 
     def remove_service(self):
         def remove(name):
@@ -166,6 +173,9 @@ class Reader:
         return partial(remove, self.stack.full(self.name)) if self._has_named_data() else None
 
     # Options
+
+    def accept(self):
+        return partial(setattr, self, "accepts", True)
 
     def prune(self):
         return partial(setattr, self, "prunes", True)
@@ -180,41 +190,26 @@ class Reader:
         return None if is_data else self._setter(label=value)
 
     def constrain(self):
-        nodes = self._listed_nodes(self.way.problem)
+        nodes = self._listed_nodes(self.way.details)
         has_one_node = len(nodes) == 1 and len(self.world.hosts) > 1
         return self._setter(node=nodes[0]) if has_one_node else None
 
-    def restore_constraints(self):
-        earlier = self.attempt.before.get(self.name)
-        if not earlier or earlier.store != self.service.store:
-            return None
-        service, nodes = self.service, self._listed_nodes(self.way.problem)
-
-        def restore():
-            service.node = earlier.node
-            service.settings = copy.deepcopy(earlier.settings)
-            if service.mode == "global" or earlier.node > 0:  # Swarm has no choice then.
-                self.ledger.expect_back(service, nodes)
-
-        return restore
-
     def undo(self):
-        def undo(service):
+        def undo():
             self.stack.services = copy.deepcopy(self.attempt.before)
-            self.ledger.expect_back(service, self._listed_nodes(self.way.problem))
 
-        earlier = self.attempt.before.get(self.name)
-        is_meant = earlier and earlier.label != self.service.label  # Another hint has advised it.
-        return partial(undo, self.service) if earlier and not is_meant else None
+        # The edit that has caused the problem is an earlier one if the stack was not settled.
+        return undo if self.attempt.before and self.attempt.was_settled else None
 
     def renew(self, target):
-        def renew(name, service):
+        def renew(name, service, problem):
+            self.ledger.accept(problem)
             service.renews = target
             self.ledger.outdated.discard(name)
 
         if not self.service or self.service.storage != "program":
             return None  # Its files there are data.
-        return partial(renew, self.stack.full(self.name), self.service)
+        return partial(renew, self.stack.full(self.name), self.service, self.way.problem)
 
     def name_volume(self):
         service = self.service

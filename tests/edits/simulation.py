@@ -57,6 +57,9 @@ class Simulation:
     def run(self, folder, arguments, kill=0):
         if arguments[0] == "docker":
             return self._run_docker(*arguments[1:])
+        if arguments[0] == "ssh":  # Only the hint that creates a volume has this command.
+            self.lab.machines[arguments[1]].create_volume(arguments[-1])
+            return 0, ""
         code, first = None, len(self.lab.events)
 
         def die():
@@ -246,7 +249,8 @@ def tell_generated(lab, count, theme=""):
             tell(lab, beginning, shortened(lab, beginning, edits, error))
             raise
     print(counts)
-    assert counts["rows"] > counts["edits"] > 5 * (counts["refused"] + counts["stuck"])
+    left_out = counts["refused"] - counts["overcome"] + counts["stuck"]
+    assert counts["rows"] > counts["edits"] > 5 * left_out
     return counts
 
 

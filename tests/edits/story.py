@@ -19,7 +19,6 @@ from tests.edits.stack import CALM, Stack, Stuck, Witness
 _MOST_SERVICES = 4
 _OF_SEVERAL_STACKS = ("shared", "external", "missing", "path", "disk")
 _CHANGES = (("command", "sh /writer {}"), ("environment.LEVEL", "level {}"))
-_COMES_BACK = re.compile(r"(\S+) comes back beside service ([\w-]+).* (deploy rollback [^`]+)")
 _HELD_BY_OTHERS = re.compile("cannot follow|other containers on .* write to|under the same name")
 
 
@@ -122,7 +121,7 @@ class Story(DiskFaults):
             if choice % 2:
                 service.settings["deploy.update_config"] = {"failure_action": "rollback"}
             stack.write()
-            code, output = stack.run(*stack.command(timeout=90))
+            code, output = stack.insist(*stack.command(timeout=90))
             assert code == 2
             self.ledger.disturb()
             self.witness.look()
@@ -138,12 +137,14 @@ class Story(DiskFaults):
         """Run the commands that a failed deployment names. A rollback must do what it promises."""
         for way in ways_in(output[output.rindex("error: service") :]):
             words = way.steps[0].arguments[0].split()
-            code, answer = self.witness.run(self.stack.folder, *words)
+            if words[:2] == ["deploy", "rollback"]:
+                code, answer = self.stack.insist("rollback")
+            else:
+                code, answer = self.witness.run(self.stack.folder, *words)
             assert not code or "does not support reading" in answer, "the advised command fails"
             if release := re.search(r"returns to release (\d+)", way.text):
                 self.witness.counts["hint rollback"] += 1
                 assert self.stack.history().current.number == int(release[1])
-                self._undo_unfinished_rename(answer)
                 self._note_rollback(code)
 
     # Releases
@@ -154,20 +155,9 @@ class Story(DiskFaults):
         goal = [f"--to={known[choice % len(known)]}"] if known and choice % 5 else []
         if self.edit.kill and goal:
             stack.kill(self.edit, "rollback", *goal)
-        code, output = stack.run("rollback", *goal)
+        code, output = stack.insist("rollback", *goal)
         assert not code or stack.may_refuse(output), "the rollback has failed"
-        self._undo_unfinished_rename(output)
         self._note_rollback(code)
-
-    def _undo_unfinished_rename(self, output):
-        """Follow the hint of a rollback that has brought back a service's other name."""
-        former_names = self.witness.former_names
-        for returned, other, command in _COMES_BACK.findall(output):
-            if former_names.get(other) == returned or former_names.get(returned) == other:
-                self.witness.counts["hint undo_rollback"] += 1
-                assert self.witness.run(self.stack.folder, *command.split()).code == 0
-                self.world.await_stop(returned)
-                return
 
     def _note_rollback(self, code):
         stack, self.witness.attempt = self.stack, None
@@ -320,13 +310,10 @@ class Story(DiskFaults):
         stack, old, new = self.stack, service.file, f"compose{next(self.numbers)}.yaml"
         for other in (other for other in stack.services.values() if other.file == old):
             other.file = new
-        is_gone = choice % 4 < 2
-        if is_gone:
+        if choice % 4 < 2:
             (stack.folder / old).unlink(missing_ok=True)
-        name = self._rename(choice)
+        self._rename(choice)
         self._finish_rename(stack)
-        if service.is_single and is_gone:
-            assert stack.full(name) not in self.ledger.premature, "both names have run at once"
 
     def rename_stack(self, service, choice):
         """Deploy a service as another stack while the old one runs, and then remove that."""
@@ -351,7 +338,7 @@ class Story(DiskFaults):
         self._adopt()
         is_named = service.storage not in ("none", "anonymous", "memory")
         writes = any(task.written for task in self.stack.tasks_of(self.name))
-        if is_named and writes and service.label != "shared":
+        if is_named and writes and not service.label:
             self.stack.before = copy.deepcopy(self.stack.services)
             return True
         self.rename(service, 0)
@@ -447,8 +434,9 @@ class Story(DiskFaults):
         return replace(twin, **options)
 
     def _is_opposed(self, companion, services):
-        """Return whether one of the services holds files open where a new one would write."""
-        numbers = {s.number for s in services if s.store == companion.store and not s.closes_files}
+        """Return whether one of the services writes where a new one would, without a label."""
+        others = (s for s in services if s.store == companion.store and s.label != "shared")
+        numbers = {s.number for s in others if (s.number, s.store) not in self.ledger.homeless}
         tasks = (t for t in self.witness.tasks if int(t.environment["NUMBER"]) in numbers)
         is_writer = companion.is_single and not companion.reads
         return is_writer and any(task.written for task in tasks)
@@ -599,7 +587,7 @@ class Story(DiskFaults):
     def _deploy_without(self, node, stack, newcomer):
         services, specs = list(stack.services.values()), stack.specs()
         needs_node = any(node in self.ledger.copies[s.store] or s.node == node for s in services)
-        result = stack.run(*stack.command(timeout=20 if needs_node else 180), "--prune")
+        result = stack.insist(*stack.command(timeout=20 if needs_node else 180), "--prune")
         assert not result.code or needs_node or stack.may_refuse(result.output), "it needs no node"
         self.witness.look()
         if newcomer and (service := stack.services[newcomer]).storage in (*VOLUMES, "folder"):
@@ -608,7 +596,7 @@ class Story(DiskFaults):
             for task in stack.tasks_of(newcomer) if had_rows else ():
                 assert self.ledger.durable.intersection(task.rows), "it has started empty"
         if result.code and self.edit.follows and self._start_without(node, stack, result.output):
-            result = stack.run(*stack.command(timeout=20), "--prune")
+            result = stack.insist(*stack.command(timeout=20), "--prune")
             self.witness.look()
             assert not result.code or len(services) > 1, "it does not start without the data"
         if result.code and stack.specs() == specs:
@@ -680,7 +668,7 @@ class Story(DiskFaults):
         return self.witness.stacks[-1]
 
     def _remove(self, stack):
-        assert stack.run("rm", "--yes").code == 0
+        assert stack.insist("rm", "--yes").code == 0
         self.witness.look()
         assert not any(task.service.startswith(stack.full("")) for task in self.witness.tasks)
         stack.releases.clear()
@@ -703,6 +691,9 @@ class Story(DiskFaults):
         service = Service(number, f"d{number}", **asdict(kind), by_path=kind.storage == "path")
         service.node = self._on_cluster(service.node)
         name, nodes = service.volume_name(self.world, stack.name), service.nodes(self.world)
+        has_one_place = len(nodes) == 1 or kind.storage in ("folder", "seeded")
+        if kind.replicas > 1 and has_one_place:
+            service.label = "shared"
         if kind.storage == "bound":
             service.device = self.new_device(service.store)
         if kind.storage == "disk":
@@ -723,7 +714,7 @@ class Story(DiskFaults):
         for service in services if result.code == 0 else ():
             if service.storage == "missing":
                 name = service.volume_name(self.world, self.stack.name)
-                assert re.search(rf"warning: .*{name}\b", result.output), "no node has the volume"
+                assert name in self.witness.created, "no node had the volume"
 
     def _on_cluster(self, node):
         """Return a constraint's node, or 0 if the cluster is too small for that constraint."""

@@ -23,15 +23,6 @@ def test_a_user_who_follows_a_hint_loses_no_row(unformed, step):
     assert tell(unformed, *HINTED[step])[f"hint {step}"]
 
 
-def test_a_user_can_undo_a_rollback_into_an_interrupted_rename(unformed):
-    edits = [
-        Edit("rename_changed", choice=58, kill=9, goes_on=True, follows=6),
-        Edit("roll_back", choice=49),
-        Edit("rename_changed", choice=26, follows=9),
-    ]
-    assert tell(unformed, ([Kind("above")], True), edits)["hint undo_rollback"]
-
-
 def test_each_step_that_a_hint_can_name_has_a_plot():
     assert STEPS.keys() <= HINTED.keys()
 

@@ -24,7 +24,7 @@ def test_edits_on_one_node_lose_no_row_and_add_no_writer(tmp_path):
     taken_over = ([Kind("below")], True), edits
     with created_cluster(tmp_path, "--nodes", "1", "--no-consul") as lab:
         counts = tell_all(lab, [*plots(10, SEED), *PITFALLS, taken_over], tmp_path)
-    assert (counts["edits"], counts["rows"] > 0) == (20, True)
+    assert (counts["edits"], counts["rows"] > 0) == (22, True)
 
 
 @pytest.mark.parametrize("store", ["classic", "containerd"])
