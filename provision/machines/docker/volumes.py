@@ -69,9 +69,11 @@ def remove_volume(engine: Engine, volume: Volume) -> None:
     """Remove a volume, and first the containers in which a killed command was copying it."""
     from docker.errors import NotFound
 
-    filters = {"label": COPYING, "volume": str(volume.name)}
     with docker_errors(f"remove volume {volume.name}"):
-        for copier in engine.client.containers.list(all=True, filters=filters, ignore_removed=True):
+        copiers = engine.client.containers.list(
+            all=True, filters={"label": COPYING, "volume": str(volume.name)}, ignore_removed=True
+        )
+        for copier in copiers:
             copier.remove(force=True, v=True)
         with contextlib.suppress(NotFound):  # Another process has removed it.
             volume.remove()
