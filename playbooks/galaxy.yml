@@ -1,7 +1,7 @@
 ---
 namespace: provision
 name: cluster
-version: 0.8.0
+version: 0.9.0
 description: Install Docker and Consul, and form a Docker Swarm and a Consul cluster.
 readme: README.md
 authors: [the provision authors]

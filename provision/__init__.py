@@ -2,6 +2,6 @@
 
 from provision import old_imports
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 old_imports.install()

@@ -8,7 +8,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
-      - uses: example/provision/ci@v0.8.0
+      - uses: example/provision/ci@v0.9.0
         with:
           play: site.yml
           rehearse: inventory

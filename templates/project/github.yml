@@ -6,6 +6,6 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
-      - uses: example/provision/ci@v0.8.0
+      - uses: example/provision/ci@v0.9.0
         with:
           play: site.yml

@@ -3,10 +3,10 @@
 # version below.
 include:
   - project: example/provision
-    ref: v0.8.0
+    ref: v0.9.0
     file: /ci/gitlab.yml
 variables:
   PROVISION_REPOSITORY: https://gitlab-ci-token:${CI_JOB_TOKEN}@gitlab.example.com/example/provision.git
-  PROVISION_VERSION: v0.8.0
+  PROVISION_VERSION: v0.9.0
   PROVISION_PLAY: site.yml
   PROVISION_REHEARSE: inventory
