@@ -22,7 +22,7 @@ class Taking(BackupRun):
     """One backup, whose ``missing`` includes the dumps."""
 
     def steps(self, keep: Mapping[str, int]) -> list[FunctionStep]:
-        self.failed_dumps = self.missing
+        self.other_gaps = self.missing
         return [bound(step, self) for step in commands.back_up(self, keep)[0]]
 
     @property

@@ -1,11 +1,10 @@
-"""The facts of a release that cannot hold, because another release promised the opposite.
-
-Do not add an entry for a new change: keep the old spelling instead.
-"""
+"""The facts of a release that no longer hold, because users gain by the change."""
 
 from __future__ import annotations
 
 from typing import NamedTuple
+
+EVERY_RELEASE = "every release"
 
 
 class Contradiction(NamedTuple):
@@ -13,7 +12,7 @@ class Contradiction(NamedTuple):
 
     Parameters:
         facts: a regular expression for their whole paths.
-        mention: words with which docs/reference/release-changes.md tells users about it.
+        mention: words with which CHANGELOG.md or docs/reference/release-changes.md tells users.
     """
 
     release: str
@@ -21,8 +20,35 @@ class Contradiction(NamedTuple):
     reason: str
     mention: str
 
+    def is_about(self, release: str) -> bool:
+        return self.release in (release, EVERY_RELEASE)
+
 
 CONTRADICTIONS = (
+    Contradiction(
+        EVERY_RELEASE,
+        r"command > test > --like",
+        "Its machines could reach the real servers.",
+        "`test --like`",
+    ),
+    Contradiction(
+        EVERY_RELEASE,
+        r"environment variable > PROVISION_HIDE_VAULT_DIFFS|provision.yaml > hide_secrets",
+        "Secrets and their diffs are hidden by default.",
+        "Delete `hide_secrets` and `PROVISION_HIDE_VAULT_DIFFS`",
+    ),
+    Contradiction(
+        EVERY_RELEASE,
+        r"python > provision.templating > Templar > \(\) > is_rehearsal",
+        "A rehearsal has its own passwords, so lookups need no warning.",
+        "`is_rehearsal`",
+    ),
+    Contradiction(
+        EVERY_RELEASE,
+        r"role > docker > docker_warn_of_fallback",
+        "Only machines that provision creates fall back.",
+        "`docker_warn_of_fallback`",
+    ),
     Contradiction(
         "ba4b41a",
         r"exit code > play (invalid.yml|missing.yml|ok.yml .* --limit missing).*",

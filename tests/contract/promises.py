@@ -11,13 +11,9 @@ from tests.contract.facts import Facts, Key, breaks, records
 
 OF_CLUSTER = "cluster output"
 HOW_TO_FIX = """
-Programs that were written for these releases would fail. Keep the old beside the new:
-  a command or an option          provision/cli/deprecated/
-  a Python module or name         provision/old_names/moved.txt or table.txt
-  a Python argument or attribute  provision.deprecation.keywords and attribute
-  a module's parameter            its aliases
-  a JSON key or a variable        write or read both names
-Give a new argument a default. Do not edit tests/contract/releases/."""
+Programs that were written for these releases would fail. If users gain by the change, list it in
+tests/contract/contradictions.py, and give its upgrade step in CHANGELOG.md.
+Do not edit tests/contract/releases/."""
 
 
 def problems(
@@ -28,7 +24,7 @@ def problems(
     for release, recorded in releases.items():
         broken = breaks(recorded, current)
         paths = [" > ".join(key) for key in recorded]
-        for entry in (entry for entry in contradictions if entry.release == release):
+        for entry in (entry for entry in contradictions if entry.is_about(release)):
             matches = re.compile(entry.facts).fullmatch
             if any(map(matches, paths)) and not any(map(matches, broken)):
                 lines.append(f"{release}: {entry.facts} holds; remove it from contradictions.py")

@@ -33,7 +33,7 @@ def test_removing_a_real_option_fails_and_says_what_to_do(monkeypatch: pytest.Mo
         assert_kept(dict(surface.command(cli, ("command",))), ("command",))
     for release in records():
         assert f"{release}: command > up > --subnet is gone\n" in str(failure.value)
-    assert "provision/cli/deprecated/" in str(failure.value)
+    assert "tests/contract/contradictions.py" in str(failure.value)
 
 
 def test_removing_a_real_function_fails(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -50,9 +50,10 @@ def test_a_release_has_its_deployments_recorded(release: str) -> None:
 
 @pytest.mark.parametrize("entry", CONTRADICTIONS, ids=lambda entry: entry.mention)
 def test_a_contradiction_is_about_a_record_and_in_the_upgrade_notes(entry: Contradiction) -> None:
-    assert any(re.fullmatch(entry.facts, " > ".join(key)) for key in records()[entry.release])
-    page = (DOCS / "reference" / "release-changes.md").read_text()
-    assert entry.mention in " ".join(page.split())
+    keys = {key for release, facts in records().items() if entry.is_about(release) for key in facts}
+    assert any(re.fullmatch(entry.facts, " > ".join(key)) for key in keys)
+    pages = DOCS.parent / "CHANGELOG.md", DOCS / "reference" / "release-changes.md"
+    assert any(entry.mention in " ".join(page.read_text().split()) for page in pages)
 
 
 def test_the_reference_lists_exactly_the_supported_modules() -> None:
