@@ -26,14 +26,14 @@ STEPS = {
 
 _REMARKS = (
     # These only explain.
-    "^if this is a rename$",
+    "^if this is a rename(, mount .*)?$",
     "hostname may contain the domain",
     "was rolled back to its previous version",
     # The story is sure of its names, and does these things by itself.
     "did you mean|check its name|constrain it to (?!its)|if both may write, deploy files",
     "keep one replica|restore deploy.mode|rename or add one service per deployment",
     "add `provision.compose: 1`",  # Like the edit `change`, it replaces the tasks.
-    "repeat this command when it is back",
+    "repeat this command when it is back|push its build again first",
     "change them, and deploy it|correct the cause",
     "stop them, and run the same command again|mount that disk",
     # No story has a shared device, a program with a configuration, or a loss that nobody foresaw.

@@ -163,9 +163,7 @@ def _has_outdated_program(
     # A rollback returns to the volume of its release.
     for task in plan.snapshot.containers_of(old["Name"]):
         if task.is_running and target in task.sources:
-            targets = tuple(mount.target for mount in task.mounts)
-            program = plan.ask(AskProgram(task.node, task.id, task.sources[target], targets))
-            return bool(program) and not program.later_file
+            return _has_only_program(plan, task, target)
     return True  # No task has run with it, or the one that did has failed.
 
 
@@ -227,19 +225,26 @@ def _name_data_of_replaced_service(plan: StackPlan, outcome: Outcome, old: Row, 
     if not has_same_image(new, old):
         return
     old_data = _data_by_target(old)
-    for target in _empty_data(snapshot, new).keys() & old_data.keys():
+    # Several replicas get no name for an anonymous volume, so theirs are always empty.
+    unnamed = {t for t in kept_volumes(old) if not mounts(new).get(t, {}).get("Source")}
+    empty_targets = {*_empty_data(snapshot, new), *unnamed} - {*renewed_targets(old)}
+    for target in sorted(empty_targets & old_data.keys()):
+        if is_disposable(new, target):
+            continue
         source = old_data[target]
         nodes = _possible_holders(snapshot, old, source)
         heirs = [outcome.specs[name] for name in outcome.nodes]
         if not nodes or any(_is_part_of_any(snapshot, source, written(spec)) for spec in heirs):
             continue
-        mount_it = "" if target in kept_volumes(old) else f"mount {source} at {target}, and "
+        remedy = f"if this is a rename, mount {source} at {target}"
+        if old["Name"] in outcome.specs:
+            remedy += ", and add --prune"
         plan.lose(
             source,
             nodes,
             f"service {new['Name']} starts without the files that service {old['Name']} has in "
             f"{source} on {', '.join(nodes)}",
-            f"if this is a rename, {mount_it}add --prune",
+            remedy,
         )
 
 
@@ -326,12 +331,29 @@ def _name_unseen_files_of(plan: StackPlan, outcome: Outcome, service: str) -> No
                 nodes_by_source.setdefault(outcome.rescued[source], set()).add(node)
             elif is_named_in_spec or not ANONYMOUS.fullmatch(source):
                 nodes_by_source.setdefault(source, set()).add(node)
-            elif has_only_files_of_image(plan, container, target):
+            elif _is_filled_anew(plan, outcome, container, target):
                 plan.leave(source, [node])
             else:
                 _name_anonymous_files(plan, outcome, container, target)
     for source, nodes in nodes_by_source.items():
         _name_left_files(plan, outcome, service, source, sorted(nodes))
+
+
+def _is_filled_anew(plan: StackPlan, outcome: Outcome, container: Container, target: str) -> bool:
+    """Return whether an anonymous volume has only what the next task gets from its image."""
+    new = outcome.successor(container.service)
+    if target in renewed_targets(new or plan.snapshot.running[container.service]):
+        return True
+    if has_only_files_of_image(plan, container, target):
+        return True
+    return container.is_running and _has_only_program(plan, container, target)
+
+
+def _has_only_program(plan: StackPlan, task: Container, target: str) -> bool:
+    """Return whether a running task has copied its program to a volume, and added nothing later."""
+    targets = tuple(mount.target for mount in task.mounts)
+    program = plan.ask(AskProgram(task.node, task.id, task.sources[target], targets))
+    return bool(program) and not program.later_file
 
 
 def _has_files_that_matter(

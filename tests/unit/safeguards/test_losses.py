@@ -132,3 +132,18 @@ def test_a_first_file_in_an_abandoned_anonymous_volume_fails_the_deployment(lab)
     for file in lab.running()[0].folder("/data").iterdir():
         file.unlink()
     assert "only as it ended" in lab.run(lab.compose(db=DB | {"volumes": ["./data:/data"]}), 2)
+
+
+def test_replicas_that_only_copy_their_program_to_a_volume_are_updated(lab):
+    lab.push("blog:1", "one /html")
+    blog = {"image": "blog:1", "environment": {"PROGRAM": "/html"}, "deploy": {"replicas": 2}}
+    lab.deploy(web=blog)
+    lab.deploy(web=blog | {"hostname": "other"})
+    (lab.running()[0].folder("/html") / "upload").touch()
+    lab.refuse(lab.compose(web=blog), "has in /html are lost")
+
+
+def test_replicas_under_a_new_name_do_not_leave_a_kept_volume_behind(lab):
+    lab.deploy(db=WITH_VOLUME)
+    line = lab.compose(postgres=WITH_VOLUME | {"deploy": {"replicas": 2}})
+    lab.refuse(f"{line} --prune", "starts without the files that service shop_db has")
