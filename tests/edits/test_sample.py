@@ -37,3 +37,24 @@ def test_each_setting_can_be_added_changed_and_removed(unformed):
     for key, values in SETTINGS.items():
         edits += [*(Edit("change", 0, n, key) for n in range(len(values))), Edit("unset")]
     assert tell(unformed, ([Kind("below")], False), edits)["refused"] == 1  # the mode
+
+
+def _only_warn(plan, request):
+    for problem in plan.losses:
+        plan.warn(problem)
+
+
+@pytest.mark.parametrize(
+    ("safeguard", "replacement", "kind", "action", "verdict"),
+    [
+        ("rollout.refuse_losses", _only_warn, Kind(), "switch_data", "without consent"),
+        ("placement.Placement._check_writing_replicas", lambda *_: None, Kind(), "scale", "two"),
+        ("writers._may_both_write", lambda *_: True, Kind("shared"), "add_stack", "two"),
+    ],
+)
+def test_the_oracle_notices_a_missing_refusal(
+    unformed, monkeypatch, safeguard, replacement, kind, action, verdict
+):
+    monkeypatch.setattr(f"provision.stacks.planning.{safeguard}", replacement)
+    with pytest.raises(AssertionError, match=f"^[^\n]*{verdict}"):
+        tell(unformed, ([kind], False), [Edit(action)])
