@@ -102,11 +102,11 @@ def keep_running_files(stack: Stack, running: Row, environment: Mapping[str, str
     for kind, title in _KINDS:
         declared = stack.data()[kind]
         for reference in container(spec).get(f"{title}s") or ():
-            name = kept.get(_FILES.get(reference["File"]["Name"], ""))
-            if name:
+            kept_name = kept.get(_FILES.get(reference["File"]["Name"], ""))
+            if kept_name:
                 index = [entry["name"] for entry in declared].index(reference[f"{title}Name"])
-                declared[index] = {"name": name}
-                reference[f"{title}Name"] = name
+                declared[index] = {"name": kept_name}
+                reference[f"{title}Name"] = kept_name
 
 
 def _kept_files(running: Row, environment: Mapping[str, str]) -> dict[str, str]:

@@ -22,10 +22,10 @@ SECTIONS = {
         "CONSUL_HTTP_ADDR CONSUL_HTTP_TOKEN": "Address and token for "
         "[Consul modules](consul-agents.md#tokens-in-playbooks) that run on this machine.",
         "PROVISION_PULL": "`never` keeps `provision test` from pulling the "
-        "[images of platforms](../molecule.md#platforms), and `deploy example` from choosing "
+        "[images of platforms](../molecule.md#platforms), and makes `deploy example` refuse "
         "[Traefik's own image](deployments.md#traefiks-image) if the nodes lack it. "
         "The default is `missing`.",
-        "TRAEFIK_ROUTES TRAEFIK_PORT": "Two of the "
+        "TRAEFIK_IMAGE TRAEFIK_ROUTES TRAEFIK_PORT TRAEFIK_ACME_EMAIL": "Some of the "
         "[variables of the Traefik example](deployments.md#traefiks-variables).",
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",

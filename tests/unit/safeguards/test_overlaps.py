@@ -67,7 +67,7 @@ def test_a_deployment_waits_for_the_cluster_and_gives_way_to_it(lab):
 def test_a_removal_waits_for_a_deployment_and_sees_its_data(lab):
     with held(lab, STACK, lambda: lab.create_service("late", "rows")):
         output = lab.run("node remove 3 --yes", 2)
-    assert "volume rows on lab-node-3" in output.partition("error:")[2]
+    assert "late on lab-node-3 (without the data in rows)" in output.partition("error:")[2]
     assert lab.place("late") == 3
     assert lab.swarm.names("configs") == []
 

@@ -94,7 +94,8 @@ def test_a_drain_starts_no_service_without_the_data_of_its_node(lab, source):
     lab.attempt(f"node drain {source.node}")
     lab.sleep(10)
     nodes = {task.machine.index for task in lab.running("shop_db")}
-    assert bool(nodes - {source.node}) != source.has_home
+    may_be_on_the_node = source.has_home or source.kind == sources.UNKNOWN
+    assert bool(nodes - {source.node}) != may_be_on_the_node
 
 
 def test_a_removal_asks_for_all_that_may_be_on_the_node(lab, source):
