@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.agent.guard import hooks
 from provision.cli.app import run
 from provision.cluster.inventories import logins
 from provision.cluster.servers.arguments import refuse_lost_inventories
@@ -260,6 +261,7 @@ def test_a_guest_who_has_the_password_still_uses_it(servers, tmp_path, monkeypat
 @pytest.fixture
 def no_contact(monkeypatch):
     """Fail if ssh does more than print its settings. No name resolves."""
+    hooks._install()  # The guard would otherwise keep the replacements below for later tests.
     start = subprocess.Popen.__init__
 
     def guarded(self, command, *arguments, **options):
