@@ -32,7 +32,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFi
     no_access = Mock(run=lambda *arguments: Answer(255, "", "it is off"))
     cluster = Mock(inventory=lambda: load_inventory(["n-1,"]))
     cluster.name, cluster.declaration.rehearsed_inventory = "c", ""
-    cluster.declaration.is_rehearsal = False
+    cluster.declaration.is_rehearsal, cluster.declaration.inventory_machines = False, ()
     cluster.as_machines.return_value = cluster
     cluster.store.secrets = tmp_path / "secrets.yml"
     cluster.view.return_value = ClusterView([Node("n-1", "127.0.0.1", "manager", "")], no_access)
