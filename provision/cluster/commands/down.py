@@ -15,6 +15,7 @@ from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.commands.snapshot import RemoveSnapshots, removals
 from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine
+from provision.cluster.credentials.grants import Grants
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration, DeclaredNode
@@ -95,6 +96,8 @@ def down(
         cluster = execution.cluster = cluster.as_machines()
         is_shown = bool(servers) or accept is not None or execution.check
         survey = _look(cluster, sessions, machines, is_shown=is_shown)
+        adopted = [server for server in servers if server in cluster.endpoints]
+        _refuse_lasting_access(store, [server for server in adopted if server in survey.silent])
         departure = Departure.plan(cluster, sessions, survey, servers)
         names = [machine.name for machine in machines]
         declared = cluster.declaration.names if store.state_file.exists() else ()
@@ -211,6 +214,18 @@ def _look(
             error.hint = f"{error.hint}; --forget removes only this workspace's files"
         raise
     return with_disks(survey, cluster, machines, None) if is_shown else survey
+
+
+def _refuse_lasting_access(store: ClusterStore, silent_servers: Sequence[str]) -> None:
+    """Refuse to delete the list of grants while a server that may have their keys is away."""
+    people = ", ".join(grant.name for grant in Grants(store).all())
+    if people and silent_servers:
+        raise UsageError(
+            f"nothing was changed, because {people} would keep access to these servers, which do "
+            f"not answer: {', '.join(silent_servers)}",
+            hint="start them; if one is gone for good, run `provision node remove --force "
+            f"{silent_servers[0]}`, or use --forget if all are",
+        )
 
 
 def _refuse_replaced_containers(cluster: Cluster, machines: Sequence[Machine]) -> None:

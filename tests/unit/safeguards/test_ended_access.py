@@ -128,6 +128,18 @@ def test_down_keeps_the_grants_until_their_keys_are_removed(form):
     assert " ann\n" not in lab[2].read(KEYS)
 
 
+def test_down_refuses_while_a_server_with_granted_keys_does_not_answer(form):
+    lab = form(driver="static")
+    grant(lab)
+    lab[3].power(on=False)
+    lab.refuse("down --yes", "ann would keep access to these servers")
+    lab.refuse("down --yes", "node remove --force lab-node-3")
+    assert Grants(lab.store).find("ann")
+    lab.run("node remove --force lab-node-3 --yes --delete-volumes")
+    lab.run("down --yes")
+    assert " ann\n" not in lab[2].read(KEYS)
+
+
 def test_the_port_of_an_engine_that_cannot_restart_is_closed(form):
     lab = form(driver="static")
     grant(lab)
