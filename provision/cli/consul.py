@@ -187,9 +187,11 @@ def backup(ctx: click.Context, /, file: Path, password_file: str | None) -> None
     in the format of Ansible Vault, because it contains tokens.
     """
     from provision.cluster.consul.backup import save
+    from provision.cluster.swarm.backup import require_replaceable
 
     cluster = open_cluster(ctx)
     cluster.require_consul()
+    require_replaceable(file)
     vault = vault_to_write("--password-file", password_file)
     click.echo(save(cluster, file, vault=vault).strip())
     click.echo(f"saved a snapshot of cluster {cluster.name} to {file}, encrypted")

@@ -79,6 +79,7 @@ class Source:
 
 def observe(operation: Operation, file: Path, name: str | None) -> Source:
     """Choose the manager, and raise the errors of ``save`` that are known in advance."""
+    require_replaceable(file)
     try:
         tempfile.TemporaryFile(dir=next(filter(Path.exists, file.absolute().parents))).close()
     except OSError as error:
@@ -193,6 +194,9 @@ def _collect_metadata(operation: Operation, node: Node, swarm_members: Sequence[
     )
 
 
+_GZIP_MAGIC = b"\x1f\x8b"
+_HEADER_SIZE = 64
+
 FORMAT = 1
 """The format of backups. A backup without a number has format 1."""
 
@@ -275,6 +279,20 @@ def pack(state: IO[bytes], about: About, target: IO[bytes]) -> None:
                 archive.addfile(member, content)
     except (tarfile.TarError, OSError, EOFError, zlib.error) as error:
         raise MachineError(f"the archive from the node is damaged: {error}") from error
+
+
+def require_replaceable(file: Path) -> None:
+    """Raise UsageError if a backup would replace a file of another kind, such as its password."""
+    start = b""
+    if file.is_file():
+        with suppress(OSError), file.open("rb") as stream:  # Writing reports other problems.
+            start = stream.read(_HEADER_SIZE)
+    is_backup = is_encrypted(start) or start.startswith(_GZIP_MAGIC)
+    if start and not is_backup:
+        raise UsageError(
+            f"nothing was saved, because {file} exists and is no backup",
+            hint="choose another name, or delete that file",
+        )
 
 
 def read_backup(file: Path, vault: Vault | None = None) -> bytes:

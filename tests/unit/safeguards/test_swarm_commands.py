@@ -98,3 +98,18 @@ def test_machines_restart_for_a_new_size_until_a_further_check_fails(lab):
         resize.apply_with_restarts(operation, list(lab.machines), new=[], wait=20)
     assert [line[:10] for line in lines if "shutting down" in line] == ["lab-node-2", "lab-node-3"]
     assert lab.place("plain") == 3
+
+
+@pytest.mark.parametrize("program", ["swarm", "consul"])
+def test_a_backup_does_not_replace_another_kind_of_file(unformed, program):
+    unformed.form(consul=True)
+    Path("password").write_text("the only copy\n")
+    unformed.refuse(f"{program} backup password", "exists and is no backup")
+    assert Path("password").read_text() == "the only copy\n"
+
+
+def test_a_backup_replaces_an_earlier_one(lab):
+    lab.run("swarm backup nightly")
+    earlier = Path("nightly").read_bytes()
+    lab.run("swarm backup nightly")
+    assert Path("nightly").read_bytes() != earlier
