@@ -22,6 +22,7 @@ class Censor:
         arguments: The arguments of the last module call, shown with ``-vvv``.
         always_shown: The console shows the results even without ``-v``.
         shows_diff: The task runs in diff mode. Some modules return a diff without it.
+        path: The file that the task manages, or "".
         reads: What the task's arguments, loop and templates have read.
     """
 
@@ -31,6 +32,7 @@ class Censor:
         "always_shown",
         "arguments",
         "no_log",
+        "path",
         "reads",
         "secrets",
         "shows_diff",
@@ -42,6 +44,7 @@ class Censor:
         self.arguments: Mapping[str, Any] = {}
         self.always_shown = False
         self.shows_diff = True
+        self.path = ""
         self.reads = Reads()
         self._verbosity = verbosity
         self._of_run = of_run
@@ -55,6 +58,8 @@ class Censor:
 
     def result(self, result: Mapping[str, Any]) -> dict[str, Any]:
         """Return a result without its secrets."""
+        if self.path:
+            self._of_run.sources.note_file(self.path, self.reads)
         if self.no_log:
             shown = {key: result[key] for key in STATUS_KEYS if key in result}
             if result.get("unreachable"):  # the reason comes from the connection, not the task

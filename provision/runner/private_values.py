@@ -95,6 +95,19 @@ def _quoted(text: str) -> set[str]:
     }
 
 
+def _within_base64(content: bytes) -> Iterator[str]:
+    """Yield the characters that stand for some bytes in the encoding of a longer text.
+
+    They depend on where the bytes begin in a group of three. The outermost characters are left
+    out, because they also have bits of the neighbors.
+    """
+    for offset, first in enumerate((0, 2, 3)):
+        padded = bytes(offset) + content
+        characters = base64.b64encode(padded).decode()[first : len(padded) * 8 // 6]
+        if len(characters) >= _MIN_PART_LENGTH:
+            yield characters
+
+
 @functools.lru_cache(maxsize=1)
 def _merged(plaintexts: frozenset[bytes], answers: frozenset[str]) -> PrivateValues:
     sources = [*map(_of_plaintext, plaintexts), *map(_of_answer, answers)]
@@ -173,6 +186,7 @@ class _Collector:
             return
         content = text.encode(errors="replace")
         self.texts |= {base64.b64encode(content).decode(), quote(content), quote(content, safe="")}
+        self.texts.update(_within_base64(content))
         parts = [part for piece in re.split(_TEMPLATE, text) for part in piece.splitlines()]
         if parts != [text]:
             for part in parts:

@@ -27,6 +27,7 @@ class SecretSources:
 
     def __init__(self) -> None:
         self.derived_names: set[str] = set()
+        self._secret_paths: set[str] = set()
         self._encrypted_files = EncryptedFiles()
         self._lock = threading.Lock()
 
@@ -51,6 +52,16 @@ class SecretSources:
             if values and not reads.has_secret and self._has_secret(values, known):
                 reads.has_secret = True
         return reads.has_secret
+
+    def note_file(self, path: str, reads: Reads) -> None:
+        """Remember the file of a task that has read a secret, and treat its later tasks alike.
+
+        Their diffs have lines of context, which can show the secret from before a rotation.
+        """
+        if path in self._secret_paths:
+            reads.has_secret = True
+        elif self.are_in(reads):
+            self._secret_paths.add(path)
 
     def _has_secret(self, values: list[Any], known: PrivateValues) -> bool:
         texts: list[str] = []

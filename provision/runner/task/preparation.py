@@ -94,6 +94,7 @@ class TaskPreparation:
         with recording(self.censor.reads):
             arguments = arguments or prepare_arguments(task, self.spec, scope, self._play)
         args = dict(arguments.validated)
+        self.censor.path = str(args.get("dest") or args.get("path") or "")
         if secrets := self.spec.secrets(args):
             self.censor.add_secrets(secrets)
             self._run.secrets.add_parameters(secrets)

@@ -1,5 +1,6 @@
 """The values of vaults and prompts stay out of all output."""
 
+import base64
 import getpass
 import json
 import os
@@ -257,3 +258,25 @@ def test_options_that_name_a_file_take_a_pipe(play, pipe):
     ]
     task = {"debug": {"msg": "{{ word }} {{ ansible_play_hosts | join }} {{ ansible_password }}"}}
     assert "piped web2 b" in play([task], password=pipe("open\n"), options=options)
+
+
+@pytest.mark.parametrize("login", ["u:", "us:", "use:"])
+def test_a_secret_is_hidden_within_a_longer_base64_text(play, login):
+    message = f"{{{{ ('{login}' ~ key ~ '!') | b64encode }}}}"
+    output = str(play([{"debug": {"msg": message}}]))
+    encoded = base64.b64encode(f"{login}{SECRET}!".encode()).decode()
+    assert encoded[8:20] not in output
+    assert encoded[:2] in output and "********" in output
+
+
+def test_the_context_of_a_later_diff_does_not_show_the_previous_secret(play):
+    Path("app.conf").write_text("key=previous-secret\nworkers=2\n")
+    Path("other.conf").write_text("workers=2\n")
+    edits = [("app.conf", "key={{ key }}"), ("app.conf", "workers=16"), ("other.conf", "workers=8")]
+    tasks = [
+        {"lineinfile": {"path": str(Path(file).absolute()), "regexp": line[:3], "line": line}}
+        for file, line in edits
+    ]
+    output = str(play(tasks, options=["--check", "--diff"]))
+    assert "previous-secret" not in output
+    assert "+workers=8" in output
