@@ -43,9 +43,9 @@ def start_play(node: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ca
         f"ansible_ssh_common_args='-o UserKnownHostsFile={node.known_hosts}'\n"
     )
 
-    def start(playbook: str, *options: str) -> subprocess.Popen[str]:
-        Path("site.yml").write_text(playbook)
-        arguments = [sys.executable, "-m", "provision", "play", "-i", "hosts", "site.yml", *options]
+    def start(playbook: str, *options: str, file: str = "site.yml") -> subprocess.Popen[str]:
+        Path(file).write_text(playbook)
+        arguments = [sys.executable, "-m", "provision", "play", "-i", "hosts", file, *options]
         # If the tests run in the background, the child process would ignore interrupts.
         signal.signal(signal.SIGINT, signal.default_int_handler)
         return subprocess.Popen(
@@ -71,7 +71,8 @@ def test_the_next_run_starts_the_handlers_of_a_killed_run(start_play: Callable[.
     killed.wait()
     assert list(Path("state/handlers").iterdir())
     time.sleep(2)
-    assert start_play(END_SLEEP).wait() == 0  # The command has outlived its connection.
+    # The command has outlived its connection. A successful site.yml would drop the handlers.
+    assert start_play(END_SLEEP, file="end.yml").wait() == 0
     assert programs_end(start_play)
 
     next_run = start_play(PLAY, "-e", "seconds=0")

@@ -41,13 +41,13 @@ def test_the_vault_filter_can_write_an_encrypted_variable(project: Project) -> N
         """
         - set_fact: {token: "{{ 'hush' | vault('key', wrap_object=true) }}"}
         - debug: {msg: "{{ {'token': token} | to_nice_yaml }}"}
-        - debug: {msg: "{{ token | unvault('key') }}"}
+        - debug: {msg: "{{ token | unvault('key') == 'hush' }}"}
         """,
         "a",
     )
-    document, decrypted = recorded.messages("a")
+    document, is_decrypted = recorded.messages("a")
     assert document.startswith("token: !vault |") and "hush" not in document
-    assert decrypted == "hush"
+    assert is_decrypted is True
 
 
 def test_a_later_batch_gathers_facts_that_are_newer_than_its_session(project: Project) -> None:
