@@ -216,7 +216,7 @@ def test_a_cluster_backup_comes_back_with_its_homes_and_releases(
     # The backup names a node image that only the recording machine had.
     lab.run("up", "--driver", "docker", "--nodes", "1", *SOURCES)
     (entry,) = json.loads(lab.run("cluster", "backups", "--json").stdout)
-    lab.run("cluster", "restore", "--yes", "--backup", entry["id"])
+    lab.run("cluster", "restore", "--yes", "--start-services", "--backup", entry["id"])
     first, second = VERSIONS
     assert lab.run("consul", "kv", "get", KEY).stdout.strip() == VALUE
     assert words("/page", "/run/secrets/password") == [second, second]
