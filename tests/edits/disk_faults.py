@@ -45,7 +45,7 @@ class DiskFaults:
             self.stack = self._new_stack(f"{self.world.stack}-{next(self.numbers)}")
             kind = replace(Kind("disk"), closes_files=service.closes_files, saves=service.saves)
             service = self._create(self.stack, kind)
-            self.name = f"s{service.number}"
+            self.name = f"s{service.number}{self.world.name_suffix}"
             assert self.stack.deploy().code == 0
         self.stack.before = copy.deepcopy(self.stack.services)
         return service

@@ -144,6 +144,8 @@ class RealNodes:
     def __init__(self, lab, files, number):
         self.lab, self.files = lab, files
         self.stack, self.port = f"story{number:03}", 10000 + 100 * number
+        # With the same names of services, an ended story would look like a renamed stack.
+        self.name_suffix = f"n{number}"
         cluster = self._cluster()
         self.hosts = {number: lab.node(number) for number in range(1, len(cluster.nodes) + 1)}
         self.registry = f"{registry_of(cluster).address}/"

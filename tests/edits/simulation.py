@@ -45,6 +45,7 @@ class Killed(BaseException):
 
 class Simulation:
     stack, port, registry, no_registry = "shop", 8000, "public-", "own-"
+    name_suffix = ""
 
     def __init__(self, lab):
         lab.reset()

@@ -572,7 +572,8 @@ class Story(DiskFaults):
             return stack, ""
         if choice == 1 and has_room and can_share:
             stack = self._new_stack(f"{self.world.stack}-{next(self.numbers)}")
-            return stack, f"s{self._join(stack, self._companion(service, 1)).number}"
+            companion = self._join(stack, self._companion(service, 1))
+            return stack, f"s{companion.number}{self.world.name_suffix}"
         if choice in (1, 2) and service.storage in (*VOLUMES, "folder"):
             self._remove(stack)
             service.mode, service.replicas, service.node = "replicated", 1, 0
@@ -678,7 +679,7 @@ class Story(DiskFaults):
         return self.give_new_name(self.stack, self.name, choice)
 
     def give_new_name(self, stack, old, choice):
-        new = f"{'az'[choice % 2]}{next(self.numbers)}"
+        new = f"{'az'[choice % 2]}{next(self.numbers)}{self.world.name_suffix}"
         stack.services = {new if name == old else name: s for name, s in stack.services.items()}
         self.witness.former_names[stack.full(new)] = stack.full(old)
         if stack.full(old) in self.ledger.outdated:
@@ -707,7 +708,7 @@ class Story(DiskFaults):
         return self._join(stack, service)
 
     def _join(self, stack, service):
-        stack.services[f"s{service.number}"] = service
+        stack.services[f"s{service.number}{self.world.name_suffix}"] = service
         return service
 
     def _check_start(self, services, result):

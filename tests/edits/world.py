@@ -51,6 +51,7 @@ class World(Protocol):
     Attributes:
         stack: the name of the first stack, with which the names of all others begin.
         registry, no_registry: how the names of images in the registry begin, and those of others.
+        name_suffix: ends the names of services.
         hosts: the nodes' host names, by their numbers from 1.
         managers: the Engines of the managers that are up.
     """
@@ -59,6 +60,7 @@ class World(Protocol):
     port: int
     registry: str
     no_registry: str
+    name_suffix: str
     hosts: dict[int, str]
     managers: list[Engine]
 
