@@ -6,6 +6,7 @@ or the rest of a script that is piped into a shell. Its mode decides about the t
 foreground  shares this process's group. It can prompt on the terminal, and Ctrl-C reaches it.
 background  has its own session without a terminal, and ends with this process, even if that is
             killed: a small shell process waits for the end of a pipe, and then terminates it.
+            Only SIGKILL in the instant before ``start`` returns leaves a program running.
 detached    has its own session too, but can outlive this process.
 
 No mode gives a program its own group within this session, because the kernel stops such a group

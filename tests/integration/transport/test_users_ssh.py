@@ -442,12 +442,15 @@ def test_a_host_that_stops_answering_is_noticed(
 
 
 CONTROLLER = """
-import sys, threading
+import os, sys, threading
 from provision.transport.pool import SessionPool
 from provision.transport.target import Target
 pool = SessionPool()
 pool.get(Target("web"))
-threading.Thread(target=pool.raw, args=(Target("web"), "sleep 20"), daemon=True).start()
+mark = f"started-{os.getpid()}"
+command = f"touch {mark}; sleep 20"
+threading.Thread(target=pool.raw, args=(Target("web"), command), daemon=True).start()
+pool.raw(Target("web"), f"until rm {mark}; do sleep 0.05; done")  # The watchdog knows it by now.
 print(flush=True)
 sys.stdin.read()
 """
