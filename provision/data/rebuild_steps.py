@@ -15,18 +15,19 @@ from provision import whole_file
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap.command import bootstrap
 from provision.cluster.commands.consul import restore_in_rebuild
+from provision.cluster.commands.up.command import up
 from provision.cluster.commands.up.proposal import UpProposal
+from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.executor.execution import Execution, OperationType
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.data.last_backup import LastBackup
+from provision.cluster.servers import ShownServers
 from provision.cluster.steps import ownership
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import ConsulOperation, SwarmOperation
 from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey.interruption import of_engine
 from provision.cluster.swarm import backup as swarm_backup
-from provision.cluster.up import up
 from provision.data import contents
 from provision.data.saved_cluster import SavedCluster
 from provision.data.workloads import Workloads
@@ -181,12 +182,12 @@ class ReadBackup(Step[Rebuilding]):
 
 @dataclass(frozen=True, slots=True)
 class SetUp(Step[Rebuilding]):
-    """Write saved files into the cluster's directory, then run ``up`` with more arguments."""
+    """Write saved files into the cluster's directory, then run ``up``."""
 
     machines: str
-    request: ClusterRequest
+    request: UpRequest = field(repr=False)
     files: Mapping[str, bytes] = field(repr=False)
-    arguments: Mapping[str, Any]
+    shown_servers: ShownServers = field(repr=False)
 
     reach = Reach.OWNERSHIP
     plays = True
@@ -203,10 +204,9 @@ class SetUp(Step[Rebuilding]):
             store.root,
             store.name,
             self.request,
-            output=rebuilding.output,
+            rebuilding.output,
             consent=Consent(yes=True),
-            variables=rebuilding.variables,
-            **self.arguments,
+            shown_servers=self.shown_servers,
         )
 
 

@@ -24,6 +24,7 @@ from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
+from provision.cluster.servers import ShownServers
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.look import surviving_disks
@@ -72,6 +73,7 @@ def rebuild(
         MachineError: a service does not start. The cluster is usable, and the next call only waits.
     """
     awaiting = AwaitServices(timeout)
+    shown_servers = ShownServers()
 
     def plan(execution: Execution) -> list[Step[Rebuilding]]:
         if execution.store.state_file.exists():
@@ -101,6 +103,7 @@ def rebuild(
         up_request = UpRequest(request, variables=variables, **arguments)
         proposal = decide(observe_cluster(declare(store, up_request), execution.sessions))
         raise_failures(proposal.failures, "cannot be adopted")
+        shown_servers.require_same(proposal.plan.new_servers)
         new = proposal.cluster.declaration
         is_copy = saved.backup.entry.cluster != name
         # A restore of the swarm that has begun was requested, and has to be finished.
@@ -128,9 +131,10 @@ def rebuild(
         execution.context = rebuilding
         # New machines have nothing to lose, so their rebuild reads the backup only once.
         uses_existing_machines = bool(proposal.present or servers)
+        machines = ", ".join(new.names)
         steps = [
             *([ReadBackup()] if uses_existing_machines and "data" not in completed else []),
-            SetUp(", ".join(new.names), request, files, arguments, notes=details, expected=effects),
+            SetUp(machines, up_request, files, shown_servers, notes=details, expected=effects),
             *rebuilding.restoring(has_consul=new.has_consul),
             *([] if rebuilding.obstacle else [awaiting]),
             *([ReportLostServices()] if rebuilding.loses_services else []),

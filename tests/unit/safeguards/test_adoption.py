@@ -11,12 +11,15 @@ import pytest
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.servers import read_servers
 from provision.cluster.up import up
+from provision.data.rebuild_steps import ReadBackup
 from provision.errors import UsageError
 from provision.machines import host_keys, ssh_files
 from provision.machines.ssh_greeting import fingerprint
 from provision.machines.ssh_login import Attempt
 from tests.simulator.driver import Driver
 from tests.simulator.machines import Machine
+
+ALL_MACHINES = Driver.machines
 
 
 def new_key():
@@ -136,3 +139,25 @@ def test_a_destination_with_an_unknown_key_gets_no_login_password(site):
     refused_login = Attempt(subprocess.CompletedProcess([], 255, "", ""), "")
     site.contact = host_keys.Contact(site.contact.key, False, refused_login)
     assert "no password was sent" in site.run("up ops@127.0.0.1 -e ansible_password=secret", 1)
+
+
+@pytest.mark.usefixtures("repository")
+@pytest.mark.parametrize("step", ["question", "check of the backup"])
+def test_a_rebuild_trusts_only_the_key_that_was_shown(site, monkeypatch, step):
+    def replace_key(*_):
+        site.contact = host_keys.Contact(new_key(), is_known=False)
+
+    with monkeypatch.context() as patch:
+        patch.delitem(site.machines, "lab-db")
+        patch.setattr(Driver, "machines", ALL_MACHINES)
+        site.form(nodes=1)
+        site.run("cluster backup")
+        site.run("down --yes")
+    site.adopted.clear()
+    if step == "question":
+        on_terminal(monkeypatch, "y", replace_key)
+    else:
+        on_terminal(monkeypatch, "y")
+        monkeypatch.setattr(ReadBackup, "run", replace_key)
+    assert "have changed since the plan" in site.run("cluster restore hosts.ini", 1)
+    assert not site.adopted

@@ -18,6 +18,7 @@ from provision.cluster.commands.up.review import Review
 from provision.cluster.connections.each_machine import raise_failures
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.project.project_links import linked
+from provision.cluster.servers import ShownServers
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.phases import Phase
@@ -32,9 +33,14 @@ def up(
     output: CommandOutput,
     approve: Callable[[UpPlan], None] | None = None,
     consent: Consent | None = None,
+    shown_servers: ShownServers | None = None,
 ) -> Up:
-    """Create missing machines, and install Docker and Consul; see ``provision.cluster.up``."""
-    review = Review(approve, consent)
+    """Create missing machines, and install Docker and Consul; see ``provision.cluster.up``.
+
+    Parameters:
+        shown_servers: those of the calling command's question. No others are adopted.
+    """
+    review = Review(approve, consent, shown_servers or ShownServers())
     seconds: dict[str, float] = {}
 
     def steps(execution: Execution) -> list[Step[Operation] | Phase]:

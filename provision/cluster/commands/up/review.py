@@ -22,14 +22,20 @@ class Review:
 
     Parameters:
         approve, consent: as for ``up``.
+        servers: those that the user has seen.
     """
 
-    def __init__(self, approve: Callable[[UpPlan], None] | None, consent: Consent | None) -> None:
+    def __init__(
+        self,
+        approve: Callable[[UpPlan], None] | None,
+        consent: Consent | None,
+        servers: ShownServers,
+    ) -> None:
         self._approve = approve
         self._has_consent = consent is not None
         self._answers = consent or Consent(yes=approve is not None)
         self._plans: list[UpPlan] = []
-        self._servers = ShownServers()
+        self._servers = servers
         self._has_shown = False
 
     @property
