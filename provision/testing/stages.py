@@ -9,7 +9,7 @@ import re
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
@@ -156,9 +156,7 @@ def run(trial: Trial) -> str:
             check_syntax(trial, ["-i", str(groups), *arguments])
 
         cluster = trial.commands.create_cluster(trial.up_options)
-        if trial.real_servers:
-            servers = real_servers.apart_from(cluster, trial.real_servers)
-            stack.enter_context(controller.kept_from(cluster, servers))
+        stack.enter_context(guarded(trial, cluster))
         os.environ["ANSIBLE_INVENTORY"] = str(cluster.store.inventory)
         os.environ.update(trial.isolating({}))
         sources = [] if trial.has_inventory else ["-i", str(cluster.store.inventory)]
@@ -185,6 +183,12 @@ def run(trial: Trial) -> str:
         if trial.tests and not trial.is_plain:
             return f"{checks.summary()}; {own_summary(test.outcome for test in own_tests)}"
         return checks.summary()
+
+
+def guarded(trial: Trial, cluster: Cluster) -> AbstractContextManager[None]:
+    """Keep this process and its programs from the project's real servers."""
+    servers = real_servers.apart_from(cluster, trial.real_servers) if trial.real_servers else None
+    return controller.kept_from(cluster, servers)
 
 
 def _play_twice(

@@ -137,7 +137,7 @@ def run_test(
         has_machines |= bool(given.file.machines) and on == given.default
         has_machines |= has_inventory_machines(replace(given, named=on))
     # The machines of an inventory have the guard in every command.
-    real_servers = None if has_machines or scenario else project_servers.find(given)
+    real_servers = None if has_machines else project_servers.find(given, scenario)
     project = project and replace(project, real_servers=real_servers)
     if on is None:
         assert project is not None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from provision.inventory import load_inventory
 from provision.inventory.rehearsal import Server
 from provision.machines.destination import Destination
 from provision.machines.store import ClusterStore
+from provision.testing.molecule.scenario import Scenario
 
 _ABSENCE = "`provision test` uses only its own nodes"
 
@@ -33,11 +35,13 @@ def refuse_cluster_of_servers(common: Settings, on: str) -> None:
         )
 
 
-def find(common: Settings) -> tuple[Server, ...] | None:
+def find(common: Settings, scenario: Scenario | None) -> tuple[Server, ...] | None:
     """Return the servers that provision.yaml and ansible.cfg name, or None if there are none.
 
     An inventory that cannot be read gets a warning, and counts as having servers.
     """
+    if scenario and any(platform.own_image for platform in scenario.platforms):
+        return None  # These containers are on a private network, which the guard would close.
     configured = [str(path) for path in ansible_settings().get("inventory", ())]
     inventories = [text for text in (*common.file.servers, *configured) if Path(text).exists()]
     destinations = [text for text in common.file.servers if not is_inventory(text)]
@@ -55,7 +59,28 @@ def find(common: Settings) -> tuple[Server, ...] | None:
     servers += _of_destinations(destinations)
     if is_complete and not servers:
         return None
+    if scenario:
+        servers = _beside(servers, scenario.inventory.host_names)
     return tuple(replace(server, absence=_ABSENCE) for server in servers)
+
+
+def _beside(servers: Sequence[Server], names: Collection[str]) -> list[Server]:
+    """Return servers without the names that a scenario's platforms take. Their addresses stay."""
+    taken = {name.lower() for name in names}
+    remaining = []
+    for server in servers:
+        other_names = tuple(name for name in server.names if name not in taken)
+        ways = [
+            way for way in (server.address, *server.addresses, *other_names) if way not in taken
+        ]
+        if not ways:
+            continue
+        name = ways[0] if server.name.lower() in taken else server.name
+        hosts = tuple(host for host in server.hosts if host.lower() not in taken)
+        remaining.append(
+            replace(server, name=name, hosts=hosts or (name,), address=ways[0], names=other_names)
+        )
+    return remaining
 
 
 def _of_inventory(path: str) -> list[Server]:

@@ -207,6 +207,11 @@ class ScenarioInventory:
         self._save()
         return addresses
 
+    @property
+    def host_names(self) -> list[str]:
+        """Return the names under which the platforms reach each other."""
+        return [name for p in self._platforms for name in (p.name, _hostname(p))]
+
     def connect(
         self, cluster: Cluster, *, is_new: bool, for_ansible: bool, has_own_image: bool = False
     ) -> None:

@@ -9,7 +9,7 @@ import sys
 import tempfile
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from itertools import pairwise, starmap
 from pathlib import Path
@@ -47,7 +47,7 @@ def run(trial: stages.Trial, scenario: Scenario) -> str:
     """
     if scenario.replaces_skipped_tags:
         trial = replace(trial, runs_notest=True, has_default_tags=False)
-    with stages.reporting(trial) as record:
+    with stages.reporting(trial) as record, ExitStack() as stack:
         with environment(scenario.folder, scenario.variables):
             configured = trial.commands.ansible_config()
         installed = scenario.checkout.install(scenario.requirements, configured)
@@ -67,6 +67,7 @@ def run(trial: stages.Trial, scenario: Scenario) -> str:
                 for_ansible=trial.uses_ansible,
                 has_own_image=bool(trial.up_options["image"]),
             )
+            stack.enter_context(stages.guarded(trial, cluster))
         elif images:
             trial.commands.announce(f"Starting the containers of {trial.commands.store.name}")
             scenario.inventory.start_containers(trial.commands.store, {})

@@ -69,3 +69,18 @@ def test_the_nodes_of_a_test_have_no_route_to_the_servers(project, runner, monke
     )
     options = ("--plain", "--nodes", "1", "--up", "--driver docker", "--runner", runner)
     assert "passed 1 check" in project.run("test", "site.yml", *options, *ALLOWED).stdout
+
+
+@pytest.mark.parametrize("runner", ["provision", "ansible-playbook"])
+def test_a_platform_with_the_name_of_a_server_has_no_route_to_it(project, runner, monkeypatch):
+    programs = ansible_venv.program("ansible-playbook").parent
+    monkeypatch.setenv("PATH", f"{os.environ['PATH']}{os.pathsep}{programs}")
+    (project.folder / "ansible.cfg").write_text("[defaults]\ninventory = hosts.ini\n")
+    scenario = project.folder / "molecule" / "default"
+    scenario.mkdir(parents=True)
+    (scenario / "molecule.yml").write_text("platforms: [{name: web1}, {name: db1}]")
+    (scenario / "converge.yml").write_text(
+        PLAYBOOK + "    - wait_for: {host: db1, port: 22, timeout: 10}\n"
+    )
+    options = ("--up", "--driver docker", "--runner", runner)
+    project.run("test", "molecule/default", *options, *ALLOWED)

@@ -140,3 +140,19 @@ def test_a_project_without_servers_gets_its_nodes_and_no_guard(unformed, network
     unformed.run(f"{TEST} --on lab")
     assert len(Cluster.open(unformed.store.root, "lab").nodes) == 2
     assert not networks
+
+
+@pytest.mark.parametrize("platform", ["instance", "db"])
+def test_a_scenario_does_not_reach_the_projects_servers(
+    unformed, networks, server, monkeypatch, platform
+):
+    monkeypatch.setattr("provision.testing.molecule.inventory._set_up", lambda *_: None)
+    Path("hosts.ini").write_text(f"db ansible_host={SERVER} private_ip=203.0.113.12\n")
+    Path("ansible.cfg").write_text("[defaults]\ninventory = hosts.ini")
+    Path("molecule/default").mkdir(parents=True)
+    Path("molecule/default/molecule.yml").write_text(f"platforms: [{{name: {platform}}}]")
+    Path("site.yml").rename("molecule/default/converge.yml")
+    assert "is not contacted" in unformed.run("test molecule/default --up=--driver=fake", 2)
+    (settings,) = networks.values()
+    assert "203.0.113.12" in settings["server_addresses"]
+    assert ("db" in settings["names"]) == (platform != "db")
