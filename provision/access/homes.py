@@ -171,6 +171,21 @@ def data_of(spec: Spec, *, disposable: bool = False) -> dict[str, dict[str, str]
     }
 
 
+def exclusive_data(spec: Spec) -> list[str]:
+    """Return the data to which all replicas on a node would write, and that no label shares."""
+    if setting(spec, SETTING) == SHARED:
+        return []
+    container = spec["TaskTemplate"].get("ContainerSpec") or {}
+    common = []
+    for mount in container.get("Mounts") or ():
+        is_per_replica = ".Task." in real_source(spec, mount)
+        is_shared = labels_of(mount).get(SETTING) == SHARED
+        if not (mount.get("ReadOnly") or is_per_replica or is_shared):
+            common.append(mount)
+    template = {"ContainerSpec": {**container, "Mounts": common}}
+    return list(data_of({**spec, "TaskTemplate": template}))
+
+
 def _labels_with_options(spec: Spec, mount: Spec) -> dict[str, str]:
     labels = dict(labels_of(mount))
     driver, options = driver_of(mount)
@@ -254,6 +269,12 @@ class Copy:
 
 Copies = Mapping[str, Mapping[str, Copy]]
 """Maps the nodes that answer to the volumes and paths that they have."""
+
+
+def local_only(sources: Iterable[str], copies: Copies) -> list[str]:
+    """Return sources without those that a node has on a network or in memory."""
+    remote = {source for own in copies.values() for source, copy in own.items() if copy.is_remote}
+    return [source for source in sources if source not in remote]
 
 
 def find_copies(

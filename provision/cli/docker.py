@@ -19,7 +19,8 @@ def command(ctx: click.Context, /, arguments: tuple[str, ...]) -> int:
 
     Uses the `docker` client on this machine, or, if it has none, the manager's own client over SSH.
     Input, output, and the exit code are those of `docker`. `service update --force` also gives the
-    service the build that `provision image push` has sent for it.
+    service the build that `provision image push` has sent for it. Further replicas are refused if
+    they would write to the same files at a service's home.
 
     \b
     Examples:

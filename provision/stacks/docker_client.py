@@ -11,6 +11,7 @@ import sys
 from collections.abc import Sequence
 
 from provision import processes
+from provision.access import homes
 from provision.access.swarm import names_by_id
 from provision.access.swarm_reader import SwarmReader
 from provision.agent.docker.engine_api import Engine
@@ -24,6 +25,7 @@ from provision.cluster.connections.reach import shell
 from provision.errors import TaskFailed, UsageError
 from provision.stacks.pushed_builds import image_for_forced_update
 from provision.terminal import clean
+from provision.transport.pool import SessionPool
 
 _SWITCHES = {
     *("--debug", "--detach", "--force", "--help", "--init", "--no-healthcheck"),
@@ -31,7 +33,8 @@ _SWITCHES = {
     *("--tty", "--with-registry-auth"),
 }
 """The options of `docker` and `docker service update` that take no value."""
-_LEFT_ALONE = {"--image", "--rollback", "--help", "-h", "--host", "-H", "--context", "-c"}
+_NOT_FOR_THIS_SWARM = {"--help", "-h", "--host", "-H", "--context", "-c"}
+_LEFT_ALONE = {"--image", "--rollback", *_NOT_FOR_THIS_SWARM}
 """With these, the user chooses the image, updates nothing, or means another swarm."""
 
 
@@ -43,9 +46,45 @@ def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
 
     Raises:
         MachineError: no manager answers.
+        UsageError: further replicas would write to the same files.
     """
     node, manager = manager_of(cluster)
+    for service, count in _requested_replicas(arguments).items():
+        _refuse_further_writers(cluster, manager, service, count)
     return _run_on(cluster, node, manager, _with_pushed_build(cluster, manager, arguments))
+
+
+def _requested_replicas(arguments: Sequence[str]) -> dict[str, int]:
+    """Return the numbers of replicas in `service scale` or `service update`, by service."""
+    options, words = _parse(arguments)
+    if options.keys() & _NOT_FOR_THIS_SWARM:
+        return {}
+    match [text for _, text in words]:
+        case ["service", "scale", *settings]:
+            counts = dict(setting.partition("=")[::2] for setting in settings)
+        case ["service", "update", service]:
+            counts = {service: options.get("--replicas", "")}
+        case _:
+            return {}
+    return {service: int(count) for service, count in counts.items() if count.isdecimal()}
+
+
+def _refuse_further_writers(cluster: Cluster, manager: Engine, name: str, count: int) -> None:
+    with engine_errors():
+        service = SwarmReader(manager).find_service(name)
+    if service is None or not homes.has_home(service.spec):
+        return
+    if count <= max(homes.replicas(service.spec) or 0, 1):
+        return
+    sources = homes.exclusive_data(service.spec)
+    with SessionPool() as sessions:
+        sources = homes.local_only(sources, homes.find_copies(cluster.view(sessions), sources))
+    if sources:
+        raise UsageError(
+            f"nothing was changed, because the {count} replicas of service {service.name} would "
+            f"write to the same files in {', '.join(sources)}, which corrupts a database",
+            hint=f"if they may, first deploy it with the label `{homes.SETTING}: {homes.SHARED}`",
+        )
 
 
 def _with_pushed_build(

@@ -19,10 +19,11 @@ from provision.access.homes import (
     constraint,
     constraints,
     data_of,
+    exclusive_data,
     has_home,
     is_disposable,
+    local_only,
     read_only,
-    real_source,
     replicas,
 )
 from provision.agent.cluster.data import STACK_FOLDERS
@@ -37,8 +38,8 @@ from provision.stacks.planning.losses import DISPOSE, SHARE
 from provision.stacks.planning.node_choice import NodeChoice
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.volumes import has_only_kept_volumes
-from provision.stacks.planning.writers import shares, written
-from provision.stacks.specs import binds, changes, container, is_within, mounts, overlapping
+from provision.stacks.planning.writers import written
+from provision.stacks.specs import binds, changes, container, is_within, overlapping
 from provision.stacks.steps.data import CreateFolder
 
 
@@ -147,24 +148,14 @@ class Placement:
 
     def _exclusive_data(self, spec: Spec) -> list[str]:
         """Return the local data that all replicas on a node write to, and that no label shares."""
-        common = [real_source(spec, m) for m in mounts(spec).values() if not m.get("ReadOnly")]
-        common = [source for source in common if ".Task." not in source]
-        has_templates = any("{{" in source for source in common)
-        exclusive = []
-        for source in data_of(spec).keys() & written(spec):
-            is_per_replica = not has_templates and not overlapping([source], common)
-            copies = [own[source] for own in self._known.copies.values() if source in own]
-            is_remote = any(copy.is_remote for copy in copies)
-            if not (is_per_replica or is_remote or shares(spec, source)):
-                exclusive.append(source)
-        return sorted(exclusive)
+        return local_only(exclusive_data(spec), self._known.copies)
 
     def _already_write_together(self, spec: Spec, data: Collection[str]) -> bool:
         """Return whether a service runs with at least as many replicas on the same files."""
         old = self._known.old_spec(spec)
         if not old or (replicas(old) or 0) < (replicas(spec) or 0):
             return False
-        if not set(data) <= data_of(old).keys() & written(old):
+        if not set(data) <= set(exclusive_data(old)):
             return False
         return has_home(old) or len(allowed(self._layout, old)) < (replicas(old) or 0)
 

@@ -217,6 +217,7 @@ def _reason(tasks: list[Row]) -> str:
 def data(view: ClusterView) -> Iterator[Finding]:
     swarm = homes.Homes.read(view)
     yield from swarm.waiting(view).values()
+    yield from _several_writers(view, swarm)
     users = Counter(source for spec in swarm.specs.values() for source in homes.data_of(spec))
     # Folders, and volumes that several services use, may be on several nodes on purpose.
     volumes = {
@@ -237,6 +238,29 @@ def data(view: ClusterView) -> Iterator[Finding]:
                 choices=(
                     repairs.provision("cluster home", name, to="compare the copies and choose one"),
                 ),
+            )
+
+
+def _several_writers(view: ClusterView, swarm: homes.Homes) -> Iterator[Finding]:
+    """Find the replicas that write to the same files at a home, as after `docker service scale`."""
+    for home in swarm.in_use():
+        spec = swarm.specs[home.service]
+        count = homes.replicas(spec) or 0
+        if count < 2:
+            continue
+        sources = homes.exclusive_data(spec)
+        if sources := homes.local_only(sources, homes.find_copies(view, sources)):
+            scale = f"{home.service}=1"
+            label = f"{homes.SETTING}: {homes.SHARED}"
+            yield Finding(
+                f"service {home.service}",
+                f"has {count} replicas that write to {', '.join(sources)} on {home.node}",
+                "that corrupts a database",
+                choices=(
+                    repairs.provision("docker service scale", scale, to="keep one replica"),
+                    repairs.by_hand(f"add the label `{label}` if they may share these files"),
+                ),
+                is_final=True,
             )
 
 

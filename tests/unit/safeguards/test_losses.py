@@ -2,11 +2,17 @@
 
 import pytest
 
+from provision.cluster.cluster import Cluster
+from provision.cluster.connections.engines import manager_of
+from provision.cluster.placement.updates import update
+from provision.verify.checks.base import Check
+from provision.verify.checks.services import data
 from tests.simulator.lab import DB
 
 LOSS = "would go on without some of its files"
 EDITED = {"environment": {"LEVEL": "debug"}}
 DISPOSABLE = {"labels": {"provision.data": "disposable"}}
+FINDINGS = Check.findings  # The simulator replaces it.
 WITH_VOLUME = {"image": "database:1"}
 """A service whose image has the ``VOLUME`` /var/lib/database, as that of PostgreSQL has one."""
 
@@ -147,3 +153,25 @@ def test_replicas_under_a_new_name_do_not_leave_a_kept_volume_behind(lab):
     lab.deploy(db=WITH_VOLUME)
     line = lab.compose(postgres=WITH_VOLUME | {"deploy": {"replicas": 2}})
     lab.refuse(f"{line} --prune", "starts without the files that service shop_db has")
+
+
+@pytest.mark.parametrize("words", ["scale shop_db=2", "update -d --replicas 3 shop_db"])
+def test_dockers_client_adds_no_writer_at_a_home(shop, monkeypatch, words):
+    monkeypatch.setattr("provision.stacks.docker_client._run_on", lambda *_: 0)
+    shop.refuse(f"docker service {words}", "would write to the same files")
+    shop.run("docker service scale shop_db=0 shop_missing=2")
+    shop.deploy(db=DB | {"labels": {"provision.data": "shared"}})
+    shop.run(f"docker service {words}")
+
+
+def test_status_fails_for_several_writers_at_a_home(shop, monkeypatch):
+    monkeypatch.setattr(
+        Check, "findings", lambda check, view: FINDINGS(check, view) if check is data else []
+    )
+    shop.run("status")
+    manager = manager_of(Cluster.open(shop.store.root, "lab"))[1]
+    two = {"Replicated": {"Replicas": 2}}
+    update(manager, "services", "shop_db", lambda spec: {**spec, "Mode": two})
+    assert "has 2 replicas that write to" in shop.run("status", 2)
+    shop.deploy(db=DB | {"labels": {"provision.data": "shared"}, "deploy": {"replicas": 2}})
+    shop.run("status")
