@@ -7,7 +7,8 @@
 The floor, provision with a full and with an empty cache, and an earlier revision take turns, each
 on new nodes from a baked image. The template cache is empty only before `up`. ansible-playbook
 plays consul.yml and swarm.yml once per strategy, on nodes that `up` has created from that image.
-The cold `up` builds both the plain and the baked image, without a registry.
+The cold `up` builds both the plain and the baked image, without a registry. The comparison with
+an earlier revision is only printed, because the saved results describe today's code.
 
 Do not compare absolute times of different runs. Quote the ratios.
 """
@@ -193,13 +194,15 @@ def main() -> None:
             turns[release] = partial(measure_provision, up, program)
             turns[release]()  # bakes its image, and fills its caches
         samples = take_turns(turns, options.rounds)
+    if program:
+        for what, value in ratios(samples, release).items():
+            print(f"{what}: {value}")
+        samples = {name: rounds for name, rounds in samples.items() if not name.endswith(release)}
     figures = {name: Measurements.of(rounds) for name, rounds in samples.items()}
     details = {"software of the nodes": software}
     for name in (FLOOR, BOTH):
         walls = [sample.wall for sample in samples[name]]
         details[f"{name}, {len(walls)} rounds"] = f"{min(walls):.1f} to {max(walls):.1f} s"
-    if program:
-        details |= ratios(samples, release)
     if not options.no_cold:
         figures[COLD] = Measurements.of([measure_cold((*plain_up, "-e", json.dumps(SOURCES)))])
     if not options.no_ansible:
