@@ -47,6 +47,7 @@ nav:
           - Python API: reference/python.md
           - Single machines: reference/machine-commands.md
           - Error messages: reference/errors.md
+          - Files and system changes: reference/installed-files.md
       - Apps:
           - Rules of deployments: reference/deployments.md
           - Rules for data: reference/data-rules.md
@@ -72,9 +73,6 @@ nav:
           - Modules: reference/modules.md
           - Filters, tests, lookups: reference/filters.md
           - Checks and tests: reference/checks.md
-      - Releases:
-          - Changes between releases: reference/release-changes.md
-          - Files and system changes: reference/installed-files.md
       - Background:
           - How provision works: reference/design.md
           - Extend and test provision: reference/development.md

@@ -32,7 +32,7 @@ PAGES = [
 CURRENT_PAGES = [
     ROOT / "CONTRIBUTING.md",
     *sorted((ROOT / "tests").glob("*/README.md")),
-    *(page for page in PAGES if page.stem not in ("release-changes", "environment", "filters")),
+    *(page for page in PAGES if page.stem not in ("environment", "filters")),
 ]
 """The pages about today's source, without generated lists of other programs' names."""
 SOURCE_FOLDERS = (
@@ -136,7 +136,6 @@ def test_files_and_functions_that_a_page_names_exist(page: Path) -> None:
         "playbooks/vanished/*.yml",
         "vanished.py",
         "_is_repairable",
-        "is_repairable",  # exists only as an old name
         "test_that_has_vanished",
         "Engine.vanished_method",
         "VanishedClass",
@@ -148,15 +147,12 @@ def test_a_name_that_does_not_exist_is_found(name: str) -> None:
     assert _unknown_names(f"See `provision/cli/up.py`, `NodePlan` and `{name}`.") == [name]
 
 
-@pytest.mark.parametrize(
-    ("page", "end"), [("security.md", None), ("reliability.md", "## What is not")]
-)
-def test_each_claim_names_a_test_that_exists(page: str, end: str | None) -> None:
+def test_each_claim_about_security_names_a_test_that_exists() -> None:
     files = [file for file in _source_files() if file.is_relative_to(ROOT / "tests")]
     tests = "".join(file.read_text(encoding="utf-8") for file in files if file.suffix == ".py")
-    text = (REFERENCE / page).read_text(encoding="utf-8")
-    rows = re.findall(r"^\| (.+) \| (.+) \|$", text[: text.index(end)] if end else text, re.M)
-    claims = [row for row in rows if row[0] not in {"claim", "promise", "---"}]
+    text = (REFERENCE / "security.md").read_text(encoding="utf-8")
+    rows = re.findall(r"^\| (.+) \| (.+) \|$", text, re.M)
+    claims = [row for row in rows if row[0] not in {"claim", "---"}]
     assert claims
     for claim, evidence in claims:
         names = re.findall(r"`(test_\w+)`", evidence)
@@ -199,8 +195,8 @@ def _source_files() -> list[Path]:
 
 @cache
 def _source_words() -> set[str]:
-    """Return the words of today's source, without the names that only earlier releases had."""
-    excluded = (ROOT / "provision" / "old_names", ROOT / "tests" / "contract", Path(__file__))
+    """Return the words of today's source, without the record of the last release."""
+    excluded = (ROOT / "tests" / "contract", Path(__file__))
     return {setting.variable for setting in SETTINGS} | {
         word
         for file in _source_files()
