@@ -51,8 +51,7 @@ runs:
       env:
         COMMAND: ${{ inputs.command }}
         PLAY: ${{ inputs.play }}
-        # Inputs that name a node after the run's number need the cluster to have that name.
-        PROVISION_JOB: ${{ !contains(toJSON(inputs), format('ci-{0}-node', github.run_id)) && format('{0}-{1}', github.job, strategy.job-index) || '' }}
+        PROVISION_JOB: ${{ github.job }}-${{ strategy.job-index }}
         PROVISION_LIKE: ${{ inputs.like }}
         PROVISION_UP: ${{ inputs.up }}
         PROVISION_REHEARSE: ${{ inputs.rehearse }}
@@ -70,7 +69,7 @@ runs:
       shell: sh
       run: '"$GITHUB_ACTION_PATH/provision.sh" clean'
       env:
-        PROVISION_JOB: ${{ !contains(toJSON(inputs), format('ci-{0}-node', github.run_id)) && format('{0}-{1}', github.job, strategy.job-index) || '' }}
+        PROVISION_JOB: ${{ github.job }}-${{ strategy.job-index }}
     - if: always()
       uses: actions/upload-artifact@v6
       with:

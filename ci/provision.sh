@@ -66,28 +66,13 @@ checks_only_inventory() {
 
 case $command in
   test)
-    status=0
     if [ -n "${PROVISION_REHEARSE:-}" ]; then
       provision rehearse --on "$PROVISION_CLUSTER" --up "--yes ${PROVISION_UP:-}" \
-        ${PROVISION_TEST:-} --inventory "$PROVISION_REHEARSE" -- "$@" || status=$?
+        ${PROVISION_TEST:-} --inventory "$PROVISION_REHEARSE" -- "$@"
     else
       provision test --on "$PROVISION_CLUSTER" --up "--yes ${PROVISION_UP:-}" ${PROVISION_TEST:-} \
-        -- "$@" || status=$?
+        -- "$@"
     fi
-    for stage in up bootstrap play verify; do # Jobs may publish the report under these names.
-      [ ! -e reports/test.html ] || cp reports/test.html "reports/$stage.html"
-    done
-    # Only the second run has failed, which jobs up to 0.3.0 did not ask for.
-    if [ "$status" -eq 3 ] && [ -z "${PROVISION_REHEARSE:-}" ]; then
-      options=--no-idempotence
-      echo "note: releases before 0.4.0 ran the playbook only once; to do the same, set:" >&2
-      if [ -n "${GITHUB_ACTION_PATH:-}" ]; then
-        echo "  test: $options" >&2
-      else
-        echo "  PROVISION_TEST='$options'" >&2
-      fi
-    fi
-    exit "$status"
     ;;
   clean)
     provision down --yes

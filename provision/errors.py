@@ -22,7 +22,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from provision import deprecation
 from provision.terminal import clean
 
 EXIT_ABORTED = 99
@@ -187,7 +186,6 @@ class MachineError(ProvisionError):
     """A driver cannot create, start or remove a machine."""
 
 
-@deprecation.keywords(known="names")
 def nearest(word: str, names: Iterable[str]) -> str | None:
     """Return the name that is most similar to ``word``, or None if none is similar."""
     import difflib
@@ -196,7 +194,6 @@ def nearest(word: str, names: Iterable[str]) -> str | None:
     return matches[0] if matches else None
 
 
-@deprecation.keywords(known="names")
 def did_you_mean(word: str, names: Iterable[str]) -> str | None:
     """Return a hint for a misspelled name, or None if no name is similar."""
     name = nearest(word, names)

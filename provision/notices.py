@@ -101,7 +101,7 @@ def as_notice(line: str) -> Notice | None:
     """Return a line as a notice, or None if it is ordinary progress.
 
     Only this function reads a severity from text. Such text comes from the messages of playbooks,
-    and from the drivers and programs that were written for earlier releases.
+    and from drivers.
     """
     if isinstance(line, Notice):
         return line

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import codecs
+import json
 import stat
 import threading
 from pathlib import Path
@@ -12,16 +12,6 @@ from provision.errors import DataError, Location
 MAX_BYTES = 50 * 2**20
 """The size limit of playbooks, inventories and other files that are parsed. YAML needs up to 400
 times its size in memory."""
-
-# The mark of UTF-32 LE begins with that of UTF-16 LE.
-_MARKS = (
-    (codecs.BOM_UTF32_LE, "utf-32"),
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
-    (codecs.BOM_UTF8, "utf-8-sig"),
-)
-
 
 _pipe_contents: dict[tuple[int, int], bytes] = {}
 _pipe_lock = threading.Lock()
@@ -65,7 +55,7 @@ def check_size(size: int, file: str) -> None:
 
 
 def decode(content: bytes, file: str, *, escape: bool = False) -> str:
-    """Return the text of a file in UTF-8, or in the encoding that its byte order mark names.
+    """Return the text of a file in UTF-8, UTF-16 or UTF-32, without its byte order mark.
 
     Parameters:
         escape: keep bytes that are not UTF-8 as surrogates, for formats whose comments are dropped.
@@ -73,30 +63,18 @@ def decode(content: bytes, file: str, *, escape: bool = False) -> str:
     Raises:
         DataError: the file has another encoding.
     """
-    encoding = next((name for mark, name in _MARKS if content.startswith(mark)), "utf-8")
-    if encoding == "utf-8" and b"\0" in content[:2]:
-        raise DataError(
-            "this file is not UTF-8 text: it looks like UTF-16 without a byte order mark",
-            at=Location(file),
-            hint="save it as UTF-8",
-        )
-    is_utf_8 = encoding.startswith("utf-8")
+    errors = "surrogateescape" if escape else "strict"
     try:
-        return content.decode(encoding, "surrogateescape" if escape and is_utf_8 else "strict")
+        return content.decode(json.detect_encoding(content), errors)
     except UnicodeDecodeError as error:
-        if is_utf_8:
-            raise not_utf_8(Location(file, error.object[: error.start].count(b"\n") + 1)) from None
-        raise DataError(
-            f"this file begins as {encoding.upper()} text, but the rest is damaged: {error.reason}",
-            at=Location(file),
-            hint="save it as UTF-8",
-        ) from None
+        line = error.object[: error.start].count(b"\n") + 1
+        raise not_text(Location(file, line), error.encoding) from None
 
 
-def not_utf_8(at: Location) -> DataError:
-    """Return the error for a line in another encoding."""
+def not_text(at: Location, encoding: str = "utf-8") -> DataError:
+    """Return the error for a line that is not in its file's encoding."""
     return DataError(
-        "this file is not UTF-8 text",
+        f"this file is not {encoding.upper()} text",
         at=at,
-        hint="save it as UTF-8; this line has a character of another encoding, such as Latin-1",
+        hint="save it as UTF-8; this line is damaged, or has another encoding, such as Latin-1",
     )

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Self
 
-from provision import deprecation
 from provision.access.nodes import Node
 from provision.access.repairs import (
     BOOTSTRAP,
@@ -22,7 +21,6 @@ CLUSTER = "the cluster"
 """The subject of findings that are not about a single node."""
 
 
-@deprecation.keywords(expected="problem", found="reason")
 @dataclass(frozen=True, slots=True)
 class Finding:
     """Something that is wrong, as a sentence: "n1 has no Consul leader; run `...`".
@@ -54,13 +52,6 @@ class Finding:
     is_deliberate: bool = False
     explains: tuple[str, ...] = ()
     reporters: tuple[str, ...] = field(default=(), compare=False)
-
-    @property
-    def expected(self) -> str:
-        deprecation.warn("Finding.expected", "Finding.problem")
-        return self.problem.removeprefix("cannot provide ")
-
-    found = deprecation.attribute("reason")
 
     def __str__(self) -> str:
         return clean(f"{self.statement}; {self.advice}") if self.advice else self.statement

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar, TypeVarTuple
 
+from provision import grouping
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.findings import CLUSTER, NO_CONSUL_LEADER, NO_SWARM_LEADER, Finding, NoAnswer
 from provision.access.nodes import (
@@ -59,6 +60,10 @@ class ClusterView:
     all_pairs: bool = False
     variables: Callable[[str], Mapping[str, Any]] = lambda node: {}
     registry: str = ""
+
+    def __repr__(self) -> str:
+        # pytest prints this for a failed test, and the fields lead to secret variables.
+        return f"<cluster of {grouping.names([node.name for node in self.nodes])}>"
 
     @property
     def has_consul(self) -> bool:

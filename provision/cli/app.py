@@ -16,7 +16,6 @@ import click
 from provision import __version__, grouping, workflow_commands
 from provision.cli import GC_THRESHOLDS
 from provision.cli.context import COMMAND_LINE, Settings, common_options, settings
-from provision.cli.deprecated import HIDDEN_COMMANDS, with_old_spellings
 from provision.cli.docker_group import join_docker_group
 from provision.cli.groups import LazyGroup, Table
 from provision.cli.help_sections import write_options
@@ -94,15 +93,11 @@ SHORTCUTS = {
 
 
 class RootGroup(LazyGroup):
-    """List commands under headings, and add the spellings of earlier releases."""
+    """List commands under headings, and expand shortcuts."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         ctx.meta[COMMAND_LINE] = list(args)
         return super().parse_args(ctx, args)
-
-    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        command = super().get_command(ctx, cmd_name)
-        return command and with_old_spellings(command)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -131,7 +126,6 @@ class RootGroup(LazyGroup):
     cls=RootGroup,
     package="provision.cli",
     table=COMMANDS,
-    unlisted=HIDDEN_COMMANDS,
     epilog="You can shorten `provision cluster backup` to `provision backup`, `provision cluster "
     "restore` to `provision restore`, and `provision docker service logs` to `provision logs`. "
     "`ls` and `list` are interchangeable, as are `rm` and `remove`.",

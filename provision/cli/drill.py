@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.html_report import html_option
 from provision.cli.json_output import print_json
 from provision.cli.operation import gated
@@ -128,7 +127,7 @@ def command(
             progress=lambda machine, line: click.echo(line, err=True),
         )
     passed = all(result.passed for result in reports)
-    documents = [with_old_keys("drill", result.document()) for result in reports]
+    documents = [result.document() for result in reports]
     document = {"drills": documents, "passed": passed} if name == ALL else documents[0]
     text = json.dumps(document, indent=2)
     if is_json_output:

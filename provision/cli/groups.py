@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from provision import deprecation, workflow_commands
+from provision import workflow_commands
 from provision.cli.context import settings
 from provision.errors import UsageError, did_you_mean
 
@@ -24,8 +24,8 @@ SYNONYMS = {"rm": "remove", "remove": "rm", "ls": "list", "list": "ls"}
 
 DATA_COMMANDS = frozenset(
     {
-        *("docker", "env", "scp", "ssh", "cluster export", "deploy exec", "service logs"),
-        *("consul backup", "consul env", "consul run", "swarm backup"),
+        *("docker", "env", "scp", "ssh", "cluster export", "deploy exec"),
+        *("consul backup", "consul env", "swarm backup"),
         *("machine config", "machine env", "machine inspect", "machine scp", "machine ssh"),
     }
 )
@@ -41,7 +41,11 @@ DOCKER_GUESSES = {
     **_SERVICE_GUESSES,
     **{f"deploy {name}": arguments for name, arguments in _SERVICE_GUESSES.items()},
     "deploy logs": "service logs SERVICE",
+    "deploy ls": "stack ls",
+    "deploy ps": "stack ps STACK",
+    "deploy services": "stack services STACK",
     "ps": "stack ps STACK",
+    "service": "service ...",
     "services": "service ls",
     "stacks": "stack ls",
     **{name: f"{name} ls" for name in ("stack", "secret", "config", "network", "volume")},
@@ -66,9 +70,8 @@ def _flag(*names: str, **options: Any) -> click.Option:
 
 
 def _check_seconds(ctx: click.Context, _: click.Parameter, value: float | None) -> float | None:
-    # Releases have accepted such a number, which does not mean "no limit".
     if value is not None and value < 0:
-        deprecation.warn(f"--timeout {value:g}", "--timeout 0")
+        raise click.BadParameter(f"use 0 or more seconds, not {value:g}")
     return value
 
 
@@ -165,29 +168,20 @@ class LazyGroup(CommandGroup):
     Parameters:
         package: the package of the modules in the table.
         table: the commands, in the order in which help lists them.
-        unlisted: maps the names of hidden commands to ``module:attribute``.
     """
 
-    def __init__(
-        self,
-        *args: Any,
-        package: str,
-        table: Table,
-        unlisted: Mapping[str, str] | None = None,
-        **options: Any,
-    ) -> None:
+    def __init__(self, *args: Any, package: str, table: Table, **options: Any) -> None:
         super().__init__(*args, **options)
         self._package = package
         self._table = table
-        self._locations = {name: entry[0] for name, entry in table.items()} | dict(unlisted or {})
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(self._locations)
+        return list(self._table)
 
     def _load(self, name: str) -> click.Command | None:
-        if name not in self._locations:
+        if name not in self._table:
             return None
-        module, _, attribute = self._locations[name].partition(":")
+        module, _, attribute = self._table[name][0].partition(":")
         command: click.Command = getattr(
             importlib.import_module(f"{self._package}.{module}"), attribute
         )

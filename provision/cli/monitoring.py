@@ -8,7 +8,6 @@ import json
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import gated, open_cluster, open_target
 from provision.cli.output import heading, steps, table
@@ -75,7 +74,7 @@ def status(ctx: click.Context, /, as_json: bool) -> int:
             "targets": state.health,
             "alerts": [dataclasses.asdict(alert) for alert in state.alerts],
         }
-        click.echo(json.dumps(with_old_keys("monitoring status", document), indent=2))
+        click.echo(json.dumps(document, indent=2))
         return 0 if state.healthy else 2
     heading(f"Prometheus on {state.prometheus.name}")
     jobs = jobs_of(state.prometheus)

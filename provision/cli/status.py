@@ -12,7 +12,6 @@ import click
 
 from provision import grouping
 from provision.cli.context import common_options, settings
-from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.output import heading, node_table, paragraph, steps, table
 from provision.notices import Notice
 from provision.terminal import clean, quantity
@@ -62,8 +61,7 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
             if watch:
                 click.clear()
             if as_json:
-                document = with_old_keys("status", _document(cluster_status))
-                click.echo(json.dumps(document, indent=2))
+                click.echo(json.dumps(_document(cluster_status), indent=2))
             else:
                 _show(cluster_status, settings(ctx))
             if not watch:

@@ -85,7 +85,7 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
 
     name, options = settings(ctx).cluster, dict(values)
     yes, delete_volumes = options.pop("yes"), options.pop("delete_volumes")
-    baked, timeout = options.pop("baked", True), options.pop("timeout")
+    timeout = options.pop("timeout")
     check = settings(ctx).check
 
     with open_output(ctx) as output:
@@ -96,7 +96,6 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
             request,
             **arguments,
             output=output,
-            baked=baked,
             approve=partial(show_whole if check else show, name),
             consent=consent(yes=yes, delete_volumes=delete_volumes),
             wait=timeout,

@@ -13,7 +13,6 @@ from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
-from provision import deprecation
 from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import ClusterView, Node
@@ -43,7 +42,6 @@ if TYPE_CHECKING:
     from provision.inventory import Inventory
 
 
-@deprecation.keywords(shape="declaration")
 @dataclass(slots=True)
 class Cluster:
     """A cluster.
@@ -71,9 +69,6 @@ class Cluster:
     avoided_addresses: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
-        declaration: object = self.declaration
-        if isinstance(declaration, Shape):  # Programs for earlier releases pass a shape.
-            self.declaration = declaration.declaration(self.name)
         self._set_endpoints(self.endpoints)
 
     def _set_endpoints(self, endpoints: dict[str, Endpoint]) -> None:
@@ -212,15 +207,6 @@ class Cluster:
         """Return the declaration in the form that programs read from the result of ``up``."""
         return Shape.of(self.declaration)
 
-    @shape.setter
-    def shape(self, shape: Shape) -> None:
-        self.declaration = dataclasses.replace(
-            shape.declaration(self.name),
-            is_rehearsal=self.declaration.is_rehearsal,
-            playbook_folder=self.declaration.playbook_folder,
-            plain_memory=self.declaration.plain_memory,
-        )
-
     @property
     def spec(self) -> ClusterSpec:
         """Return the cluster's description for drivers. Create the SSH key pair if needed."""
@@ -281,9 +267,9 @@ class Cluster:
 
     def set_connections(self, inventory: Inventory) -> None:
         """Update how playbooks connect. On an inventory's machines, they reach no other host."""
-        from provision.cluster.model.inventory_file import renew_connections
+        from provision.cluster.model.inventory_file import migrate
 
-        renew_connections(inventory, self.endpoints, self.store.known_hosts)
+        migrate(inventory, self.endpoints, self.store)
         # A guest may have access to the nodes, but not to the vault.
         inventory.has_optional_passwords = self.store.imported.exists()
         if self.has_consul:

@@ -6,8 +6,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from provision import deprecation
-from provision.cluster.commands.up import command, old_arguments
+from provision.cluster.commands.up import command
 from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.result import Up
@@ -21,7 +20,6 @@ from provision.report.command_output import CommandOutput
 __all__ = ["Shape", "Up", "up"]
 
 
-@deprecation.keywords(old_arguments.convert, asked="options", say="output", subscribers="output")
 def up(
     workspace: Path,
     name: str,
@@ -31,7 +29,6 @@ def up(
     driver_options: Mapping[str, str] | None = None,
     output: CommandOutput | None = None,
     install: bool = True,
-    baked: bool = True,
     project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
     approve: Callable[[UpPlan], None] | None = None,
@@ -50,7 +47,6 @@ def up(
         driver_options: new options of the driver. The cluster keeps its other options.
         output: shows the phases.
         install: whether to install Docker and Consul.
-        baked: whether new container nodes start from a baked image.
         project: a ``provision.yaml``. Its variables are stored if the command succeeds.
         variables: extra variables of the playbooks, for this command only.
         approve: called once with a plan that adopts existing servers, or removes or demotes nodes,
@@ -63,7 +59,7 @@ def up(
         UsageError: the request is impossible, or the plan is refused; nothing was changed.
         MachineError: a machine could not be created, or a playbook failed on it.
     """
-    request = UpRequest(
-        options, driver, driver_options or {}, install, baked, project, variables, wait
-    )
+    if not isinstance(options, ClusterRequest):
+        options = ClusterRequest(**{k: value for k, value in options.items() if value is not None})
+    request = UpRequest(options, driver, driver_options or {}, install, project, variables, wait)
     return command.up(workspace, name, request, output or CommandOutput(), approve, consent)

@@ -19,10 +19,12 @@ from typing import Any
 from provision.cluster.commands.drills.drill import DrillCheck, Moment, Report
 from provision.cluster.commands.drills.last_restore import FOLDER, LastRestoreDrill
 from provision.cluster.commands.throwaway import throwaway
+from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.connections import node_ssh
 from provision.cluster.executor import caller
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.request import apply
+from provision.cluster.servers import ShownServers
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.steps.step import Step, Wrapper
 from provision.data import copied_settings, drill_cluster
@@ -187,8 +189,9 @@ class _Drill:
         details.append("the copy is removed in the end")
         images = manifest.get("pulled")
         execution.context = copy
+        up_request = UpRequest(request, "docker", variables=copy.variables)
         steps = [
-            _SetUpContainers("containers", request, files, {"driver": "docker"}, notes=details),
+            _SetUpContainers("containers", up_request, files, ShownServers(), notes=details),
             *([_Pull(self, images)] if images else []),
             _Isolate(self),
             *copy.restoring(has_consul=saved.declaration.has_consul),

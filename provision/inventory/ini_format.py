@@ -59,7 +59,7 @@ class _Reader:
                 continue
             at = Location(self.file, number, len(raw) - len(raw.lstrip()) + 1)
             if _NOT_UTF_8.search(line):
-                raise text_files.not_utf_8(at)
+                raise text_files.not_text(at)
             if line.startswith("[") and (section := re.fullmatch(_SECTION, line)):
                 self._begin_section(section["name"], section["kind"] or "hosts", at)
             elif line.startswith("[") and line.endswith("]") and self.kind != "hosts":

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from provision import deprecation, text_files
+from provision import text_files
 from provision.errors import DataError, InventoryError, Location
 from provision.inventory.model import Group, Host, InventoryData
 from provision.inventory.patterns import LOCALHOST, Matcher, split_pattern
@@ -46,7 +46,6 @@ class Inventory:
         has_optional_passwords: whether a password that cannot be rendered counts as not set.
     """
 
-    @deprecation.keywords(store="data")
     def __init__(
         self,
         data: InventoryData,
@@ -132,8 +131,6 @@ class Inventory:
     def unknown_names(self, pattern: str | Sequence[str]) -> list[tuple[str, str | None]]:
         """Return the names in a pattern that are neither a host nor a group, each with a hint."""
         return self._matcher.unknown_names(pattern)
-
-    unknown = deprecation.attribute("unknown_names")
 
     def limit(self, pattern: str, *, strict: bool = True) -> set[str]:
         """Return the names of the hosts that ``--limit`` selects.
@@ -222,7 +219,6 @@ class Inventory:
             for group in (member.groups if isinstance(member, Host) else member.parents)
         )
 
-    @deprecation.keywords(store="data")
     def replace(self, data: InventoryData) -> None:
         """Replace the hosts and groups, and repeat all calls of ``add_host`` and ``add_group``."""
         self._data = self._arrange(data) if self._arrange else data

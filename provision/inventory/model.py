@@ -7,7 +7,6 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from provision import deprecation
 from provision.errors import InventoryError, Location
 from provision.inventory.hostnames import expand_entry
 
@@ -114,11 +113,6 @@ class Group:
         if self in host.groups:
             self.hosts.remove(host)
             host.groups.remove(self)
-
-    add = deprecation.attribute("add_host")
-    adopt = deprecation.attribute("add_child")
-    remove = deprecation.attribute("remove_host")
-    sink = deprecation.attribute("increase_depth")
 
 
 class InventoryData:
@@ -255,10 +249,6 @@ class InventoryData:
                 warning = f"'{name}' is the name of a group and of a host: patterns select the host"
                 if warning not in self.warnings:
                     self.warnings.append(warning)
-
-    name_hosts = deprecation.attribute("add_entry")
-    relate = deprecation.attribute("add_child")
-    settle = deprecation.attribute("complete")
 
 
 def merge_variables(variables: Mapping[str, Any], other: Mapping[str, Any]) -> dict[str, Any]:

@@ -5,63 +5,17 @@ from __future__ import annotations
 import dataclasses
 import functools
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from types import MappingProxyType, NoneType, UnionType
+from types import NoneType, UnionType
 from typing import Any, get_args, get_origin, get_type_hints
 
 from provision.errors import UsageError
-from provision.machines.destination import Destination
 from provision.machines.driver import Endpoint, MachineSpec
-from provision.machines.old_shape import to_declaration, to_shape
+from provision.machines.migrations.shape import to_shape
+from provision.machines.migrations.state import MIGRATIONS
 from provision.transport.target import check_names
-
-Document = dict[str, Any]
-
-_EMPTY: Mapping[str, Any] = MappingProxyType({})
-
-
-def _add_published_ports(document: Document) -> None:
-    """Format 1 was written both with and without the ports that a remote Engine publishes."""
-    for record in document.get("machines", {}).values():
-        record["endpoint"].setdefault("published", {})
-
-
-def _list_nodes(document: Document) -> None:
-    """Format 2 described the nodes in counts and parallel lists."""
-    document["declaration"] = to_declaration(document.pop("shape", {}), document["cluster"])
-
-
-def _add_destinations(document: Document) -> None:
-    """Format 3 did not distinguish the endpoints of servers from those of created machines."""
-    drivers = {
-        node["name"]: node.get("driver") for node in document["declaration"].get("nodes", ())
-    }
-    for name, record in document.get("machines", {}).items():
-        if (drivers.get(name) or document["driver"]) == "static":
-            add_destination(record["endpoint"])
-
-
-def add_destination(endpoint: Document) -> Document:
-    """Give the JSON of a server's endpoint a destination, if it is from format 3 or earlier."""
-    destination = Destination(endpoint["address"], endpoint["user"], endpoint.get("port", 22))
-    endpoint.setdefault("destination", str(destination))
-    return endpoint
-
-
-MIGRATIONS: Mapping[int, Callable[[Document], None]] = {
-    1: _add_published_ports,
-    2: _list_nodes,
-    3: _add_destinations,
-    4: lambda document: None,  # Formats 5 and 6 only add fields, which have defaults.
-    5: lambda document: None,
-}
-"""Functions that change a document of a format into one of the next format.
-
-To change the layout of the state, including the declaration, add a function. Exports contain the
-state, so they need a new number too. See docs/reference/formats.md.
-"""
 
 VERSION = max(MIGRATIONS) + 1
 """The format that this version writes. It stands for all files of the cluster's directory."""
@@ -75,14 +29,13 @@ class MachineRecord:
     endpoint: Endpoint
 
 
-@dataclass(frozen=True, slots=True, init=False)
+@dataclass(frozen=True, slots=True)
 class ClusterState:
     """The stored state of a cluster. The machines themselves are authoritative.
 
     Parameters:
         driver: name of the driver that created the machines.
         subnet: network in CIDR notation; None until the driver has chosen one.
-        shape: the declared cluster as in format 2, in place of ``declaration``.
         machines: all machines that were created completely, by name.
         declaration: the declared cluster as plain values; only provision.cluster interprets it.
     """
@@ -94,25 +47,9 @@ class ClusterState:
     declaration: Mapping[str, Any]
     machines: Mapping[str, MachineRecord]
 
-    def __init__(
-        self,
-        cluster: str,
-        driver: str,
-        driver_options: Mapping[str, str] = _EMPTY,
-        subnet: str | None = None,
-        shape: Mapping[str, Any] = _EMPTY,
-        machines: Mapping[str, MachineRecord] = _EMPTY,
-        declaration: Mapping[str, Any] = _EMPTY,
-    ) -> None:
-        if shape is not _EMPTY or declaration is _EMPTY:
-            declaration = to_declaration(shape, cluster)
-        values = (cluster, driver, driver_options, subnet, declaration, machines)
-        for field, value in zip(dataclasses.fields(self), values, strict=True):
-            object.__setattr__(self, field.name, {} if value is _EMPTY else value)
-
     @property
     def shape(self) -> Mapping[str, Any]:
-        """Return the declared cluster as in format 2, which are the arguments of ``Shape``."""
+        """Return the declared cluster in numbers, with the keys of ``Shape``."""
         return to_shape(self.declaration)
 
 
@@ -204,8 +141,7 @@ def load(text: str) -> ClusterState:
             str(name): _record(str(name), record)
             for name, record in document.pop("machines", {}).items()
         }
-        declaration = document.pop("declaration")
-        state = ClusterState(**document, shape=_EMPTY, machines=machines, declaration=declaration)
+        state = ClusterState(**{"driver_options": {}, "subnet": None} | document, machines=machines)
     except (TypeError, KeyError, AttributeError, UsageError) as error:
         raise ValueError(str(error)) from error
     check_types(state, ClusterState, "the state")

@@ -25,6 +25,7 @@ from provision.machines.driver import (
     MachineState,
     Progress,
 )
+from provision.machines.migrations.state import add_destination
 from provision.machines.places import SERVERS_FILE
 from provision.machines.server_options import (
     MACHINE_OPTIONS,
@@ -35,7 +36,7 @@ from provision.machines.server_options import (
 )
 from provision.machines.ssh_greeting import fingerprint, ssh_problem
 from provision.machines.ssh_login import UserSsh, place
-from provision.machines.state import add_destination, load_endpoint
+from provision.machines.state import load_endpoint
 from provision.machines.store import rename_hint
 from provision.notices import Notice
 from provision.threads import ThreadPool

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from provision import deprecation
 from provision.errors import DataError, PlaybookError
 
 
@@ -91,10 +90,6 @@ class ErrorCollector:
         if not others:
             raise first
         raise PlaybookErrors(first.message, at=first.at, hint=first.hint, others=tuple(others))
-
-    found = deprecation.attribute("errors")
-    collecting = deprecation.attribute("collect")
-    raise_if_any = deprecation.attribute("raise_errors")
 
     def _is_new(self, error: DataError) -> bool:
         key = (str(error.at), error.message)

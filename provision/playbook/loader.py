@@ -11,7 +11,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from provision import deprecation
 from provision.errors import DataError, Location, PlaybookError
 from provision.located import load_yaml
 from provision.playbook.catalog import Catalog
@@ -35,7 +34,6 @@ class TaskList(list[Node]):
     roles: Sequence[Role] = ()
 
 
-@deprecation.keywords(complaints="errors", first="")
 def load_playbook(
     path: Path,
     catalog: Catalog,
@@ -82,7 +80,6 @@ def load_playbook(
     return Playbook(path=path, plays=tuple(plays))
 
 
-@deprecation.keywords(complaints="errors", known="variables")
 def load_tasks(
     path: Path,
     catalog: Catalog,
@@ -130,7 +127,6 @@ def load_tasks(
     return tasks
 
 
-@deprecation.keywords(known="variables")
 def load_role(
     name: str,
     catalog: Catalog,

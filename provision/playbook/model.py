@@ -12,7 +12,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from provision import deprecation
 from provision.errors import Location, PlaybookError
 
 task_ids = itertools.count(1)
@@ -118,8 +117,6 @@ class Role:
     repeated: bool = False
     public: bool | None = None
     collection: str | None = None
-
-    needs = deprecation.attribute("dependencies")
 
 
 @dataclass(kw_only=True, eq=False, repr=False)
@@ -249,8 +246,6 @@ class Play:
     max_fail_percentage: Any = None
     force_handlers: Any = None
     validation: Task | None = None
-
-    placed = deprecation.attribute("role_keys")
 
 
 @dataclass(kw_only=True, eq=False, repr=False)

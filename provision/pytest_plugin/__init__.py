@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 
 
-def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("provision", "tests on a cluster of provision")
     group.addoption(
         "--provision-cluster",
@@ -27,9 +27,6 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
         metavar="N",
         help="Number of nodes of the throwaway cluster. Default: as in provision.yaml, or 3.",
     )
-    # pytest takes over the imports of every package that has a plugin, to rewrite its assertions.
-    # That would bypass provision.old_imports in `provision verify FILE`. It has no public opt-out.
-    getattr(pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("provision")
 
 
 def pytest_configure(config: pytest.Config) -> None:

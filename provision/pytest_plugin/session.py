@@ -20,7 +20,7 @@ from provision.cluster.rehearsal.controller import guarded
 from provision.errors import ProvisionError
 from provision.transport.pool import SessionPool
 from provision.verify import plugin as fixtures
-from provision.verify.deprecated import Plan
+from provision.verify.plugin import Plan
 from provision.verify.run import SETTLE_TIMEOUT
 
 _WORKER_KEY = "provision_cluster"

@@ -12,7 +12,6 @@ from provision.agent.docker.stack import stack_result
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.change import change_services
 from provision.cluster.connections.engines import engine_errors
-from provision.cluster.executor.caller import accepts_check
 from provision.cluster.images.source import ImageSource
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.consent import Consent
@@ -104,7 +103,6 @@ def roll_back(
     return rollback.choose(plan.snapshot, number)
 
 
-@accepts_check
 def remove_stacks(
     cluster: Cluster, names: Sequence[str], progress: Progress, consent: Consent
 ) -> None:

@@ -12,7 +12,6 @@ from urllib.parse import urlsplit
 
 from jinja2.tests import TESTS as JINJA_TESTS
 
-from provision import deprecation
 from provision.agent.spec import FALSE_WORDS
 from provision.errors import TemplateError
 from provision.inventory.vault import is_encrypted
@@ -187,11 +186,9 @@ def started(result: Any) -> bool:
     return bool(_result(result).get("started", True))
 
 
-def same_file(f1: Any, f2: Any = None, *, other: Any = None) -> bool:
-    """Return whether two paths lead to the same file. ``other`` is the old name of ``f2``."""
-    if other is not None:
-        deprecation.warn("same_file(other=PATH)", "same_file(PATH)")
-    return Path(f1).samefile(f2 if other is None else other)
+def same_file(f1: Any, f2: Any) -> bool:
+    """Return whether two paths lead to the same file."""
+    return Path(f1).samefile(f2)
 
 
 def vaulted_file(path: Any) -> bool:

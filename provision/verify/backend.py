@@ -9,7 +9,6 @@ from typing import Any
 from testinfra.backend.base import BaseBackend
 
 from provision.access.view import UNREACHABLE, ClusterView, Finding
-from provision.deprecation import warn
 from provision.errors import Unreachable, UsageError
 
 
@@ -52,11 +51,6 @@ class NodeBackend(BaseBackend):  # type: ignore[misc]
             f"host.ansible({module_name!r}) is not supported, only host.ansible.get_variables()",
             hint="use host.run, host.file, host.system_info or another module of testinfra",
         )
-
-    def feed(self, command: str, stdin: str) -> Any:
-        """Run a shell command with a standard input. This method is deprecated."""
-        warn("host.backend.feed", "cluster.run(node, ..., stdin=TEXT)")
-        return self._run(command, stdin)
 
     def encode(self, data: str) -> bytes:
         # This reverses how the agent decodes output, so binary files keep their bytes.

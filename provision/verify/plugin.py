@@ -6,22 +6,22 @@ import os
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import Future
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from provision.access.view import ClusterView, Finding
-from provision.deprecation import is_deprecation, warn
+from provision.access.consul_tokens import ConsulTokens
+from provision.access.view import ClusterView, Finding, Node
 from provision.errors import ProvisionError
 from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify.backend import NodeBackend
 from provision.verify.checks.base import Check
-from provision.verify.deprecated import OLD_TEST_NAMES, Ahead, CompatibleView, Plan
 from provision.verify.failures import shown_path
 from provision.verify.hosts import NodeInventory, explain_comparison
 from provision.verify.modules import NodeHost
@@ -42,6 +42,23 @@ if TYPE_CHECKING:
 
 CLEANUP_TIMEOUT = 15.0
 """Seconds to wait for checks to clean up after an interruption."""
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """The value of the fixture ``plan``.
+
+    Parameters:
+        cluster: the cluster's name.
+        ssh_config: the file with which `ssh -F` reaches each node by its name.
+        consul: the ACL tokens; None if Consul runs without TLS and ACLs.
+    """
+
+    cluster: str
+    nodes: Sequence[Node]
+    ssh_config: Path
+    consul: ConsulTokens | None = None
+
 
 _VIEW = pytest.StashKey[ClusterView]()
 _CHECKS = pytest.StashKey[ParallelChecks]()
@@ -68,15 +85,8 @@ def checks(pytestconfig: pytest.Config) -> ParallelChecks:
 
 @pytest.fixture(scope="session")
 def plan(pytestconfig: pytest.Config) -> Plan:
-    """Return the cluster's name, its ssh_config and the settings of this run."""
+    """Return the cluster's name, its nodes, its ssh_config and Consul's tokens."""
     return pytestconfig.stash[_PLAN]
-
-
-@pytest.fixture(scope="session")
-def ahead(checks: ParallelChecks) -> Ahead:
-    """Return ``checks`` with its old method names. This fixture is deprecated."""
-    warn("ahead", "checks")
-    return Ahead(checks)
 
 
 @pytest.fixture(scope="module")
@@ -93,12 +103,6 @@ def pytest_assertrepr_compare(op: str, left: object, right: object) -> list[str]
 
 def _is_substitute(item: pytest.Item) -> bool:
     return item.path.parent == SUITE and item.name == "test_formed"
-
-
-def _show_deprecations(report: pytest.TestReport | pytest.CollectReport) -> None:
-    """Print the warnings about old spellings that pytest has captured with a test's output."""
-    lines = report.capstderr.splitlines(keepends=True)
-    sys.stderr.writelines(filter(is_deprecation, lines))
 
 
 class VerifyPlugin:
@@ -134,8 +138,8 @@ class VerifyPlugin:
         inventory: Callable[[], Inventory] | None = None,
         hosts: ClusterView | None = None,
     ) -> None:
-        self._view = view = CompatibleView.of(view)
-        self._plan = plan or Plan("", view.nodes, Path(os.devnull), view.consul, settle=settle)
+        self._view = view
+        self._plan = plan or Plan("", view.nodes, Path(os.devnull), view.consul)
         self._checks = ParallelChecks(view, settle, prepare)
         self._started = started
         self._report = report
@@ -176,12 +180,6 @@ class VerifyPlugin:
     def pytest_configure(self, config: pytest.Config) -> None:
         config.stash[_VIEW], config.stash[_CHECKS] = self._view, self._checks
         config.stash[_PLAN] = self._plan
-
-    def pytest_itemcollected(self, item: pytest.Item) -> None:
-        """Let -k select the suite's tests by their old names, too."""
-        old_name = OLD_TEST_NAMES.get(getattr(item, "originalname", ""))
-        if old_name and item.path.parent == SUITE:
-            item.extra_keyword_matches.add(old_name)
 
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         if "host" in metafunc.fixturenames:
@@ -291,13 +289,6 @@ class VerifyPlugin:
             result = CheckResult(area_of(collector), "import", "", "skipped", "", 0.0)
             self.skipped_files[collector.path] = result
         return report
-
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if report.when == "teardown":  # This report has the output of all phases.
-            _show_deprecations(report)
-
-    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        _show_deprecations(report)
 
     def add_stop(self, error: BaseException) -> None:
         """Report the exception that ended the run early as a failed check."""

@@ -17,10 +17,9 @@ from provision.notices import Notice
 from provision.terminal import clean
 from provision.verify import plugin as fixtures
 from provision.verify import remedies
-from provision.verify.deprecated import Plan, proof
 from provision.verify.failures import shown_path
 from provision.verify.parallel import SETTLE_TIMEOUT as SETTLE_TIMEOUT
-from provision.verify.plugin import VerifyPlugin
+from provision.verify.plugin import Plan, VerifyPlugin
 from provision.verify.project import ProjectTests
 from provision.verify.results import SUITE, CheckResult, findings_of
 from provision.verify.stops import Stops
@@ -124,7 +123,7 @@ def verify(
         if file is not None:
             _require_writable(file)
     arguments = _arguments(cluster, areas, keyword, junit, paths)
-    plan = Plan(cluster, view.nodes, ssh_config, view.consul, tuple(areas), settle)
+    plan = Plan(cluster, view.nodes, ssh_config, view.consul)
     plugin = VerifyPlugin(
         view,
         settle,
@@ -277,7 +276,6 @@ def _write_json(
         "failed": outcomes.count("failed"),
         "checks": [asdict(result) for result in results],
         "findings": [remedies.document(cluster, *entry) for entry in findings_of(results)],
-        "proofs": [proof(result) for result in results],
         "notices": [notice.document() for notice in notices],
     }
     file.write_text(json.dumps(document, indent=2) + "\n", encoding="utf-8")

@@ -14,7 +14,6 @@ import click
 
 from provision.cli import play
 from provision.cli.context import Settings
-from provision.cli.deprecated.options import translated
 from provision.cli.password_options import take_passwords
 from provision.cli.variables import parse_extra_vars
 from provision.cli.vault_passwords import vault_from
@@ -62,9 +61,9 @@ def up_options(
     """
     root = click.get_current_context().find_root()
     assert isinstance(root.command, click.Group)
-    command = root.command.get_command(root, "up")  # This adds the deprecated options.
+    command = root.command.get_command(root, "up")
     assert command is not None
-    options = translated(command, **_parse(command, words, common))
+    options = _parse(command, words, common)
     del options["html"]
     codenames = [release(text) for text in releases]
     options["nodes"] = nodes or options["nodes"]

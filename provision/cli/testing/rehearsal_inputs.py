@@ -25,7 +25,7 @@ from provision.machines.releases import DEFAULT_RELEASE, system_name
 from provision.machines.store import ClusterStore
 from provision.terminal import clean, quantity
 
-_ONLY_FOR_UP = ("yes", "delete_volumes", "baked", "timeout")
+_ONLY_FOR_UP = ("yes", "delete_volumes", "timeout")
 
 
 def require_playbook(arguments: Sequence[str]) -> None:

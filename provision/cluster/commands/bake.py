@@ -68,7 +68,6 @@ SOFTWARE_VARIABLES = (
     "consul_default_version",
     "consul_release_url",
     "consul_checksums",
-    "consul_mirror_url",
     "consul_file",
     "consul_supported_systems",
     "consul_supported_architectures",

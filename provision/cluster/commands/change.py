@@ -9,7 +9,6 @@ from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls
-from provision.cluster.executor.caller import accepts_check
 from provision.cluster.executor.execution import (
     Execution,
     OperationType,
@@ -33,7 +32,6 @@ class Target:
     output: CommandOutput
 
 
-@accepts_check
 def change_cluster(
     target: Target,
     kind: type[OperationType],
@@ -71,7 +69,6 @@ def change_cluster(
     )
 
 
-@accepts_check
 def change_services(
     cluster: Cluster, steps: Sequence[Step[Operation]], *, consent: Consent | None = None
 ) -> Any:

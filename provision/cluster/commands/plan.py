@@ -30,7 +30,7 @@ from provision.transport.pool import SessionPool
 def plan(
     workspace: Path,
     name: str,
-    options: ClusterRequest | Mapping[str, Any],
+    options: ClusterRequest,
     project: ProjectFile | None = None,
     *,
     driver: str | None = None,

@@ -17,7 +17,6 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 
 
-@caller.accepts_check
 def push_images(
     cluster: Cluster,
     images: Sequence[str],

@@ -25,6 +25,7 @@ from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name
 from provision.cluster.inventories import description
 from provision.cluster.model.changes import Verb
+from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.creation import check_prepare
 from provision.cluster.nodes.data import replacement, saved_volumes
 from provision.cluster.nodes.data.saved_volumes import SavedVolumes
@@ -225,7 +226,7 @@ class Rebuild(Step[Operation]):
     def run(self, operation: Operation, /) -> None:
         store = operation.cluster.store
         output = operation.output
-        up(store.root, store.name, UpRequest({}), output)
+        up(store.root, store.name, UpRequest(ClusterRequest()), output)
         if self.parts:
             bootstrap(store.root, store.name, self.parts, output=output)
         if "swarm" in self.parts:

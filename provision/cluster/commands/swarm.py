@@ -65,7 +65,6 @@ def unlock_key(target: Target, *, rotate: bool) -> str:
     return key
 
 
-@caller.accepts_check
 def upgrade(
     target: Target, show: Callable[[Sequence[Upgrade]], None], *, keep_backup: bool, force: bool
 ) -> None:

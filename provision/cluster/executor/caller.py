@@ -6,17 +6,13 @@ to pass an argument on.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass, field, replace
-from functools import wraps
-from typing import Any, TypeVar, cast
+from dataclasses import dataclass, field
 
 from provision.cluster.executor.other_project import Selection
 from provision.cluster.steps.consent import Consent
-
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 
 class DryRunFinished(Exception):
@@ -58,17 +54,3 @@ def calling(caller: Caller) -> Iterator[None]:
         yield
     finally:
         _current.reset(token)
-
-
-def accepts_check(command: Command) -> Command:
-    """Keep the argument ``check`` of earlier releases, which starts a dry run that returns."""
-
-    @wraps(command)
-    def call(*arguments: Any, check: bool = False, **options: Any) -> Any:
-        caller = current()
-        if check and not caller.check:
-            caller = replace(caller, check=True, reports_dry_run=True)
-        with calling(caller):
-            return command(*arguments, **options)
-
-    return cast(Command, call)

@@ -16,7 +16,7 @@ from provision.cluster import snapshot_files
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.executor import other_project, unfinished
 from provision.cluster.executor.approval import Approval, carry_out, dry_run
-from provision.cluster.executor.caller import accepts_check, current
+from provision.cluster.executor.caller import current
 from provision.cluster.executor.cluster_lock import ClusterLock, Managers, NoManager
 from provision.cluster.model.changes import Effect
 from provision.cluster.project.project_roles import copies_for
@@ -44,7 +44,6 @@ Planner = Callable[["Execution"], Sequence[Step[Any] | Phase]]
 _running: ContextVar[tuple[Execution, ...]] = ContextVar("running", default=())
 
 
-@accepts_check
 def execute(
     workspace: Path,
     names: str | Sequence[str],
@@ -109,7 +108,6 @@ def execute(
     return result
 
 
-@accepts_check
 def execute_as_guest(
     operation: Operation, steps: Sequence[Step[Operation]], *, consent: Consent | None = None
 ) -> Any:

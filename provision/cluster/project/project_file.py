@@ -15,6 +15,7 @@ from provision.cluster.project.project_schema import read_settings
 from provision.cluster.project.project_schema import role_variables as role_variables
 from provision.errors import DataError, Location
 from provision.located import dump_data, plain_yaml
+from provision.machines.migrations.variables import without_mirror_source
 from provision.machines.store import ClusterStore
 
 if TYPE_CHECKING:
@@ -170,4 +171,7 @@ def variables_file(store: ClusterStore) -> Path:
 def stored_variables(store: ClusterStore) -> dict[str, Any]:
     """Return the variables that ``store_variables`` has added to a cluster's inventory."""
     file = variables_file(store)
-    return plain_yaml(file.read_text(encoding="utf-8"), str(file)) if file.exists() else {}
+    if not file.exists():
+        return {}
+    (variables,) = without_mirror_source([plain_yaml(file.read_text(encoding="utf-8"), str(file))])
+    return dict(variables)

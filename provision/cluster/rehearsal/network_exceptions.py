@@ -25,7 +25,6 @@ _NAME = re.compile(r"(?=.*[a-z])[a-z0-9_][a-z0-9_-]{0,62}(\.[a-z0-9_][a-z0-9_-]{
 _PROXY = re.compile(r"(?i)(https?|ftp|all)_proxy")
 _ENVIRONMENTS = ("proxy_environment", "docker_environment")
 _MIRRORS = (
-    "consul_mirror_url",
     "consul_release_url",
     "docker_registry_mirrors",
     "docker_repository_url",

@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
-from provision import deprecation
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.cluster import Cluster, call_module
 from provision.cluster.credentials import consul_tls
@@ -53,7 +52,6 @@ def convert_no_answer() -> Iterator[None]:
         raise MachineError(str(error), hint="run `provision status` for details") from error
 
 
-@deprecation.keywords(say="progress")
 @dataclass(frozen=True, slots=True)
 class Operation:
     """A command that works on a cluster. Its steps run on this.
@@ -78,13 +76,7 @@ class Operation:
     repair_command: ClassVar[str] = "provision bootstrap"
     """The command that repairs the subject."""
 
-    mend = deprecation.attribute("repair_command")
-    on = deprecation.attribute("open")
-    probes = deprecation.attribute("checks")
-    say = deprecation.attribute("progress")
-
     @classmethod
-    @deprecation.keywords(say="progress")
     @contextmanager
     def open(
         cls,
@@ -171,7 +163,6 @@ class Operation:
             raise MachineError(str(result.get("msg", f"{module} failed")), host=node.name)
         return result
 
-    @deprecation.keywords(probes="checks")
     def require(self, checks: Sequence[Check]) -> None:
         """Refuse to change an unhealthy cluster.
 
@@ -185,7 +176,6 @@ class Operation:
                     hint=f"run `{self.repair_command}` to repair it; nothing was changed",
                 )
 
-    @deprecation.keywords(probes="checks")
     def settle(self, checks: Sequence[Check] | None = None, ignored: Collection[str] = ()) -> None:
         """Wait until some or all checks pass, except for ``ignored`` nodes and services.
 
@@ -205,20 +195,11 @@ class Operation:
     def _note(self, line: str) -> None:
         self.progress(Notice.note(line))
 
-    def run(self, node: Node, script: str, *, stdin: str = "") -> str:
-        """Run a shell script as root, for programs of earlier releases. Raises MachineError."""
-        deprecation.warn("Operation.run", "Operation.view.output")
-        result = self.view.run(node, "sh", "-ec", script, stdin=stdin)
-        if result.rc:
-            raise MachineError((result.stderr or result.stdout).strip(), host=node.name)
-        return result.stdout
-
 
 _DEFAULT_DATA_DIR = "/var/lib/consul"
 """The role's default for consul_data_dir."""
 
 
-@deprecation.keywords(say="progress")
 @dataclass(frozen=True, slots=True)
 class ConsulOperation(Operation):
     """A command that works on a cluster's Consul. Raises UsageError if it has none."""

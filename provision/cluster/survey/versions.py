@@ -12,7 +12,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from provision import deprecation
 from provision.access.view import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.upgrade_path import (
@@ -342,14 +341,7 @@ def _consul_hint(installed: str, requested: str) -> str:
 
 def _declared(cluster: Cluster) -> dict[str, Any]:
     """Return the variables of the first node, with those of this command."""
-    declared = declared_variables(cluster, cluster.declaration.names[0])
-    if declared.get("consul_source") == "mirror":  # The role accepts these names, too.
-        deprecation.warn("consul_source: mirror", "consul_source: release")
-        declared["consul_source"] = "release"
-        if url := declared.get("consul_mirror_url"):
-            deprecation.warn("consul_mirror_url", "consul_release_url")
-            declared["consul_release_url"] = url
-    return declared
+    return declared_variables(cluster, cluster.declaration.names[0])
 
 
 def _text(variables: Mapping[str, Any], name: str) -> str:

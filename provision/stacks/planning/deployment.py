@@ -14,7 +14,7 @@ from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
 from provision.notices import Notice
 from provision.stacks.planning import objects, volumes
-from provision.stacks.planning.carry_over import carry_over, is_carried_over
+from provision.stacks.planning.earlier_releases.carry_over import carry_over, is_carried_over
 from provision.stacks.planning.fitting import fit
 from provision.stacks.planning.images import Images, written_name
 from provision.stacks.planning.mounts import Mounts

@@ -15,7 +15,7 @@ from provision import grouping
 from provision.access.homes import constraints, replicas
 from provision.cluster.survey.answers import meets
 from provision.compose.stack import Stack
-from provision.stacks.planning.carry_over import UNTIL, is_carried_over
+from provision.stacks.planning.earlier_releases.carry_over import UNTIL, is_carried_over
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.specs import Row, Spec, container

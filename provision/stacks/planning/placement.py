@@ -31,7 +31,7 @@ from provision.cluster.placement import rules
 from provision.cluster.placement.rules import allowed, at_home
 from provision.errors import UsageError
 from provision.stacks.planning import home_rules
-from provision.stacks.planning.carry_over import is_carried_over
+from provision.stacks.planning.earlier_releases.carry_over import is_carried_over
 from provision.stacks.planning.home_records import HomeRecords
 from provision.stacks.planning.known_data import KnownData, other_homes_to_follow
 from provision.stacks.planning.losses import DISPOSE, SHARE

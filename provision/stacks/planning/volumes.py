@@ -14,7 +14,7 @@ from provision.agent.cluster.survey.stored import may_hold_data
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.errors import UsageError
 from provision.notices import Notice
-from provision.stacks.planning.carry_over import is_carried_over
+from provision.stacks.planning.earlier_releases.carry_over import is_carried_over
 from provision.stacks.planning.images import Images
 from provision.stacks.planning.losses import DISPOSE
 from provision.stacks.planning.plan import StackPlan

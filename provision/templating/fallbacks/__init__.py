@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from provision import deprecation
 from provision.templating.fallbacks import address_tests, addresses, general, utils
 
 FALLBACKS: dict[str, dict[str, Callable[..., Any]]] = {
@@ -29,7 +28,5 @@ def full_name(kind: str, name: str) -> str:
     if kind == "filter" and name == "json_query":
         return "community.general.json_query"
     if kind == "filter" and name in _SHORT_ADDRESS_FILTERS:
-        # Ansible no longer accepts these short names.
-        deprecation.warn(name, f"ansible.utils.{name}")
         return f"ansible.utils.{name}"
     return name

@@ -11,7 +11,6 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from provision import deprecation
 from provision.access.repairs import Repair
 from provision.access.view import (
     CLUSTER,
@@ -57,7 +56,6 @@ QUIET_WAIT = 10.0
 """Seconds after which a command says what it waits for."""
 
 
-@deprecation.keywords(claim="description", check="find")
 @dataclass(frozen=True)
 class Check:
     """One property of a cluster and the function that tests it.
@@ -81,9 +79,6 @@ class Check:
     repair: Repair | None = None
     occupies_nodes: bool = False
     recovery_time: float = 0.0
-
-    claim = deprecation.attribute("description")
-    check = deprecation.attribute("find")
 
     def findings(self, view: ClusterView) -> list[Finding]:
         """Return the findings that contradict the description; none if the check passes."""
@@ -131,7 +126,6 @@ class Check:
             is_first = False
 
 
-@deprecation.keywords(claim="description")
 def check(
     name: str,
     description: str,

@@ -9,8 +9,8 @@ from hypothesis import given
 
 from provision.agent.docker.stack_specs import differences
 from provision.errors import DataError
-from provision.stacks.planning import spec_settings
-from provision.stacks.planning.carry_over import LABEL, carry_over
+from provision.stacks.planning.earlier_releases import spec_settings
+from provision.stacks.planning.earlier_releases.carry_over import LABEL, carry_over
 from provision.stacks.project import read_stack
 from tests.differential import merges
 from tests.differential.comparison import generated

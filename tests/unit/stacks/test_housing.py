@@ -17,7 +17,7 @@ from provision.access.homes import (
     read_only,
 )
 from provision.errors import UsageError
-from provision.stacks.planning.carry_over import LABEL, READING
+from provision.stacks.planning.earlier_releases.carry_over import LABEL, READING
 from provision.stacks.planning.home_rules import needs_home
 from provision.stacks.planning.node_choice import choose
 from provision.stacks.planning.placement import Placement

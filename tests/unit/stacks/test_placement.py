@@ -7,7 +7,7 @@ import pytest
 from provision.access.homes import Home, constraint, constraints
 from provision.access.usage import Usage
 from provision.errors import UsageError
-from provision.stacks.planning.carry_over import LABEL, READING
+from provision.stacks.planning.earlier_releases.carry_over import LABEL, READING
 from provision.stacks.planning.home_rules import may_have_home
 from provision.stacks.planning.known_data import KnownData
 from provision.stacks.planning.node_choice import choose, keeps_data

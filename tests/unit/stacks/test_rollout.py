@@ -13,8 +13,8 @@ from provision.cluster.images.availability import Fault, Resolved
 from provision.cluster.images.names import PLAIN_LABEL
 from provision.errors import DataError, TaskFailed, UsageError
 from provision.stacks.planning import objects, rollback
-from provision.stacks.planning.carry_over import LABEL, READING
 from provision.stacks.planning.deployment import plan_deployment
+from provision.stacks.planning.earlier_releases.carry_over import LABEL, READING
 from provision.stacks.planning.fitting import fit, warn_of_new_addresses
 from provision.stacks.planning.images import Images, pinned_name
 from provision.stacks.planning.removal import plan_pruning

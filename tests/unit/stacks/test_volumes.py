@@ -7,7 +7,7 @@ import pytest
 from provision.access.homes import KEPT_SOURCES, kept_sources
 from provision.errors import UsageError
 from provision.stacks.planning import volume_options
-from provision.stacks.planning.carry_over import LABEL, READING
+from provision.stacks.planning.earlier_releases.carry_over import LABEL, READING
 from provision.stacks.planning.images import Images
 from provision.stacks.planning.volumes import Volumes, holds_data, inherit, is_above_data, kept_name
 from provision.stacks.snapshot import AskFiles, Image

@@ -27,9 +27,6 @@ consul_release_url: "{{ consul_remembered.release_url | default('https://release
 # SHA-256 hashes by the name of a release's zip file. They replace the pinned hash and the server's list.
 consul_checksums: {}
 
-# Deprecated, like `consul_source: mirror`, which reads it. Use `consul_source: release` with consul_release_url.
-consul_mirror_url: ""
-
 # Path on the controller, used with `consul_source: file`.
 consul_file: ""
 

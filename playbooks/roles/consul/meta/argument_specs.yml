@@ -5,7 +5,7 @@ argument_specs:
     options: &options
       consul_source:
         type: str
-        choices: [auto, release, file, distribution, mirror]
+        choices: [auto, release, file, distribution]
         default: auto
         description: Source of the program. With auto, an installed Consul is kept.
       consul_version:
@@ -28,10 +28,6 @@ argument_specs:
         type: dict
         default: {}
         description: SHA-256 hashes by the name of a release's zip file. They replace the pinned hash and the server's list.
-      consul_mirror_url:
-        type: str
-        default: ""
-        description: Deprecated, like the source mirror, which reads it. Use the source release and consul_release_url.
       consul_file:
         type: str
         default: ""

@@ -17,18 +17,17 @@
              consul_source in ['auto', 'distribution']
              or consul_requested | length > 0
                and consul_requested | regex_replace(consul_suffix, '') is version(consul_cluster_number, '<')
-               and (consul_source in ['release', 'mirror'] or consul_cluster.upgraded | default(false)))) }}
+               and (consul_source == 'release' or consul_cluster.upgraded | default(false)))) }}
 
 # Only the source auto can still become the distribution, if the release cannot be downloaded.
 - name: Choose the version and its source
   ansible.builtin.set_fact:
     consul_chosen_version: >-
       {{ consul_cluster.version if consul_follows_cluster | bool
-         else consul_requested or (consul_default_version if consul_source in ['auto', 'release']
-                                   else consul_mirror_version if consul_source == 'mirror' else '') }}
+         else consul_requested or (consul_default_version if consul_source in ['auto', 'release'] else '') }}
     consul_chosen_source: >-
       {{ consul_cluster.source if consul_follows_cluster | bool
-         else 'release' if consul_source == 'mirror' or consul_source == 'auto' and consul_requested
+         else 'release' if consul_source == 'auto' and consul_requested
          else consul_source }}
 
 - name: Check whether an older Consul has an agent or data

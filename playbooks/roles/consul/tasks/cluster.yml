@@ -46,10 +46,6 @@
     - name: Keep the original files
       ansible.builtin.import_tasks: originals.yml
 
-    - name: Find the improvements that the nodes have never had
-      ansible.builtin.include_tasks: improvements.yml
-      when: provision_notes_improvements | default(false) and ansible_check_mode
-
     - name: Configure and start Consul
       ansible.builtin.include_tasks: stage.yml
       loop: "{{ consul_stages }}"

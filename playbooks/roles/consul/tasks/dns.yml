@@ -99,23 +99,6 @@
     cache_valid_time: "{{ omit if consul_dnsmasq_package.stdout is search('ok installed') else 3600 }}"
     lock_timeout: 600
 
-# See improvements.yml. 0.7.0 left no mark, but created the drop-in's folder.
-- name: Find out whether systemd has ever restarted dnsmasq
-  when: provision_notes_improvements | default(false) and ansible_check_mode
-  block:
-    - name: Look for traces of the drop-in
-      ansible.builtin.command:
-        argv: [test, -e, "{{ consul_dns_restart_mark }}", -o, -e, /etc/systemd/system/dnsmasq.service.d]
-      register: consul_dns_restart_traces
-      changed_when: false
-      failed_when: false
-      check_mode: false
-
-    - name: Note whether the node has never had the drop-in
-      ansible.builtin.set_fact:
-        consul_predates_dns_restart: >-
-          {{ consul_dns_restart_traces.rc == 1 and consul_dnsmasq_package.stdout is search('ok installed') }}
-
 # It is the node's only name server, and its package does not restart it after a crash.
 - name: Let systemd restart dnsmasq
   ansible.builtin.copy:
@@ -125,14 +108,6 @@
     group: root
     mode: "0644"
     directory_mode: "0755"
-  when: not consul_predates_dns_restart | default(false)
-
-- name: Mark that the node has got the drop-in
-  ansible.builtin.command:
-    argv: [install, -D, --mode=0644, /dev/null, "{{ consul_dns_restart_mark }}"]
-    creates: "{{ consul_dns_restart_mark }}"
-  changed_when: false
-  when: not ansible_check_mode
 
 - name: Start dnsmasq
   ansible.builtin.systemd_service:

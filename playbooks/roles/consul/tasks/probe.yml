@@ -1,7 +1,7 @@
 ---
 - name: Check whether the release can be downloaded
   ansible.builtin.uri:
-    url: "{{ consul_download_url }}/{{ consul_chosen_version }}/consul_{{ consul_chosen_version }}_SHA256SUMS"
+    url: "{{ consul_release_url }}/{{ consul_chosen_version }}/consul_{{ consul_chosen_version }}_SHA256SUMS"
     method: HEAD
     timeout: 10
   register: consul_probe
@@ -18,7 +18,7 @@
     that:
       - consul_chosen_source == 'auto'
       - consul_is_created_machine | bool
-      - consul_download_url is match('https://releases[.]hashicorp[.]com/consul/*$')
+      - consul_release_url is match('https://releases[.]hashicorp[.]com/consul/*$')
       - consul_play_statuses is subset(consul_unreachable_statuses)
     fail_msg: >-
       Consul {{ consul_chosen_version }} cannot be installed on {{ inventory_hostname }}: {{ consul_probe_failure }}.

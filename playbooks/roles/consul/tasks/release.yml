@@ -11,7 +11,7 @@
   block:
     - name: Download and verify the archive
       ansible.builtin.get_url:
-        url: "{{ consul_download_url }}/{{ consul_chosen_version }}/{{ consul_zip }}"
+        url: "{{ consul_release_url }}/{{ consul_chosen_version }}/{{ consul_zip }}"
         checksum: "sha256:{{ consul_zip_checksum }}"
         dest: "/var/cache/{{ consul_zip }}"
         owner: root

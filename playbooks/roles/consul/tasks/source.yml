@@ -1,10 +1,4 @@
 ---
-- name: Warn about a deprecated source
-  ansible.builtin.debug:
-    msg: "warning: `consul_source: mirror` and `consul_mirror_url` are deprecated; use `consul_source: release` and `consul_release_url`"
-  run_once: true
-  when: consul_source == 'mirror'
-
 - name: Check the requested version
   ansible.builtin.assert:
     that: consul_version | string is match('^(\d+\.\d+\.\d+([+-][A-Za-z0-9.+-]+)?)?$')

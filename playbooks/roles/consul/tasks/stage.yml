@@ -68,7 +68,7 @@
         mode: "0640"
       diff: false
       no_log: true
-      when: consul_has_token_file and not consul_predates_registration | default(false)
+      when: consul_has_token_file
 
 - name: List the cluster's servers for Consul
   ansible.builtin.template:
@@ -125,10 +125,7 @@
     headers: "{{ consul_headers }}"
   vars:
     consul_wanted_descriptions: >-
-      {{ consul_expected_tokens | map('regex_replace', '^(.+)$', 'provision: \1 (' ~ consul_seed_id ~ ')') | list }}
-    consul_expected_tokens: >-
-      {{ consul_token_names | reject('match', 'registration ') | list if consul_predates_registration | default(false)
-         else consul_token_names }}
+      {{ consul_token_names | map('regex_replace', '^(.+)$', 'provision: \1 (' ~ consul_seed_id ~ ')') | list }}
   register: consul_listed_tokens
   changed_when:
     - consul_listed_tokens.status | default(0) == 200

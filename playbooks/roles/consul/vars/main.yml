@@ -49,12 +49,7 @@ consul_suffix: "[+-].*"
 consul_chosen_number: "{{ consul_chosen_version | regex_replace(consul_suffix, '') }}"
 consul_cluster_number: "{{ consul_cluster.version | regex_replace(consul_suffix, '') }}"
 
-consul_download_url: "{{ consul_mirror_url if consul_source == 'mirror' and consul_mirror_url else consul_release_url }}"
-
-# The default version of the deprecated source `mirror`. Mirrors that were set up for it may have no other one.
-consul_mirror_version: 1.21.5
-
-consul_shown_url: "{{ consul_download_url | regex_replace('//[^/]*@', '//') }}"
+consul_shown_url: "{{ consul_release_url | regex_replace('//[^/]*@', '//') }}"
 
 # Only a machine that provision has created may fall back to Debian's package. provision lists them.
 consul_is_created_machine: "{{ inventory_hostname in provision_created_machines | default([]) }}"
@@ -84,7 +79,7 @@ consul_pinned_checksums:
 
 consul_zip_checksum: >-
   {{ consul_checksums.get(consul_zip) or consul_pinned_checksums.get(consul_zip)
-  or consul_download_url ~ '/' ~ consul_chosen_version ~ '/consul_' ~ consul_chosen_version ~ '_SHA256SUMS' }}
+  or consul_release_url ~ '/' ~ consul_chosen_version ~ '/consul_' ~ consul_chosen_version ~ '_SHA256SUMS' }}
 
 consul_zip: >-
   consul_{{ consul_chosen_version }}_linux_{{
@@ -114,10 +109,7 @@ consul_needs_no_timeout: >-
   {{ consul_is_server and consul_installed_version is version('2.0.4', '>=')
      and consul_extra_config | string is not search('(?m)^[^#/]*rpc_handshake_timeout') }}
 
-# Exists once dnsmasq has got the drop-in that restarts it.
-consul_dns_restart_mark: /var/lib/provision/dnsmasq-restarts
-
-# Before 0.7.0, projects were free to use the name consul_containers. A value that is no boolean is theirs.
+# A value of consul_containers that is no boolean is a project's own variable.
 consul_wants_proxy: >-
   {{ consul_containers | bool if consul_containers | string | lower in ['true', 'yes', 'on', '1', 'false', 'no', 'off', '0', 'none']
      else consul_proxy_unit.stat.exists }}

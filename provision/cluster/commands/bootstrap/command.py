@@ -12,7 +12,6 @@ from provision.cluster.commands.bootstrap.forming import Attempt
 from provision.cluster.commands.bootstrap.observe import observe
 from provision.cluster.commands.bootstrap.plan import plan
 from provision.cluster.commands.up.without_consul import refuse_dependent_settings
-from provision.cluster.executor.caller import accepts_check
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.node_variables import declared_variables, require_readable
 from provision.cluster.nodes import port_restriction
@@ -24,7 +23,6 @@ from provision.errors import UsageError
 from provision.report.command_output import CommandOutput
 
 
-@accepts_check
 def bootstrap(
     workspace: Path,
     name: str,

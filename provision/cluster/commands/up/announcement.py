@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from provision import deprecation, grouping
+from provision import grouping
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.driver_choice import remove_failed_attempt
@@ -22,7 +22,6 @@ from provision.terminal import quantity
 _SHOWN_SERVERS = 5
 
 
-@deprecation.keywords(snapshot="proposal")
 @dataclass(frozen=True, slots=True)
 class Announce(SetupStep):
     """Announce the plan, remove a failed attempt, and store the record of the nodes' versions."""

@@ -9,7 +9,6 @@ from typing import Any
 from provision.cluster.commands.up import inventory_plan
 from provision.cluster.model.changes import Change, Effect, Kind, Verb
 from provision.cluster.model.declaration import Declaration, DeclaredNode
-from provision.cluster.model.shape import Shape
 from provision.cluster.servers import NewServers
 from provision.cluster.survey import effects, restart
 from provision.cluster.survey.addresses import ServerAddresses
@@ -50,16 +49,6 @@ class UpPlan:
     notes: Sequence[str] = ()
     rehearsal: Rehearsal | None = None
     new_servers: NewServers = field(default_factory=NewServers)
-
-    @property
-    def before(self) -> Shape | None:
-        """Return ``old`` in the form that programs know from the result of ``up``."""
-        return Shape.of(self.old) if self.old else None
-
-    @property
-    def after(self) -> Shape:
-        """Return ``new`` in the form that programs know from the result of ``up``."""
-        return Shape.of(self.new)
 
     @property
     def reduces(self) -> bool:

@@ -19,7 +19,6 @@ from provision.cluster.inventories import description
 from provision.cluster.inventories.machines import VARIABLES
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.model.shape import request_of
 from provision.cluster.nodes import resize
 from provision.cluster.rehearsal import network as rehearsal_network
 from provision.inventory.rehearsal import Rehearsal
@@ -59,7 +58,7 @@ def declare(store: ClusterStore, request: UpRequest) -> DeclaredCluster:
     Raises:
         UsageError: the request is impossible, whatever the nodes hold.
     """
-    options = request_of(request.options, store.name)
+    options = request.options
     state = store.read()
     present = Cluster.from_state(store, state) if state else None
     can_resize = present is not None and resize.resizing_driver(present) is not None

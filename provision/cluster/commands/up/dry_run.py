@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from provision import deprecation
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import inventory_plan, role_arguments
 from provision.cluster.commands.up.changes import UpPlan, with_changes
@@ -33,21 +32,7 @@ _Facts = dict[str, dict[str, Any]]
 _RESTART_FACTS = {"docker_needs_restart": "docker", "consul_needs_restart": "consul"}
 """The roles set these facts if a running program is older than its configuration."""
 
-_IMPROVEMENTS = {
-    "consul_predates_dns_restart": "`provision up` would let systemd restart dnsmasq after a crash",
-    "consul_predates_registration": (
-        "`provision bootstrap` would create Consul's tokens for the services and checks of "
-        "playbooks and files"
-    ),
-    "consul_predates_timeout": (
-        "`provision bootstrap` would restart Consul, so that it keeps idle connections open"
-    ),
-}
-"""The roles set these facts, and report no change, for parts that a node has never had because an
-earlier release set it up. See playbooks/roles/consul/tasks/improvements.yml."""
 
-
-@deprecation.keywords(snapshot="proposal")
 def with_dry_run(proposal: UpProposal, sessions: Sessions) -> UpPlan:
     """Return the plan with the changes that the playbooks report in check mode.
 
@@ -84,22 +69,14 @@ def with_dry_run(proposal: UpProposal, sessions: Sessions) -> UpPlan:
     if is_imported:  # An export omits the inventory that its nodes follow.
         present = inventory_plan.carry(present, proposal.cluster)
     variables = changed_variables(present, proposal.cluster) if result.changes else {}
-    notes = [*result.notes, *_improvements(facts)]
     warnings = [*result.warnings, *_failures_of_bootstrap(facts)]
-    return replace(result, variables=variables, notes=notes, warnings=warnings)
+    return replace(result, variables=variables, warnings=warnings)
 
 
 def _failures_of_bootstrap(facts: _Facts) -> Iterator[str]:
     for values in facts.values():
         if refusal := values.get("swarm_record_refusal"):
             yield f"`bootstrap` would fail: {refusal}"
-
-
-def _improvements(facts: _Facts) -> Iterator[str]:
-    for fact, outcome in _IMPROVEMENTS.items():
-        if nodes := [node for node, values in facts.items() if values.get(fact)]:
-            count = quantity(len(nodes), "node")
-            yield f"not counted as a change, because an earlier release set up {count}: {outcome}"
 
 
 def _switches(cluster: Cluster, after: Declaration) -> Iterator[Change]:
@@ -138,7 +115,7 @@ def playbook_changes(
     results = _Results()
     failed_nodes: set[str] = set()
     results.facts = {} if facts_by_node is None else facts_by_node
-    variables = {**role_arguments.set_by_up(cluster, nodes), "provision_notes_improvements": True}
+    variables = role_arguments.set_by_up(cluster, nodes)
     try:
         run_playbooks(
             cluster,

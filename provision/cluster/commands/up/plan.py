@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from provision import deprecation
 from provision.cluster.commands.up import inventory_plan
 from provision.cluster.commands.up.announcement import Announce
 from provision.cluster.commands.up.changes import UpPlan
@@ -33,7 +32,6 @@ from provision.cluster.steps.step import Step
 Steps = Sequence[Step[Operation]]
 
 
-@deprecation.keywords(snapshot="proposal")
 def plan(proposal: UpProposal, request: UpRequest) -> list[Step[Operation] | Phase]:
     """Return the phases as the terminal shows them. One without steps is left out there."""
     machines = Machines(proposal.specs)
@@ -90,7 +88,7 @@ def _departed(proposal: UpProposal) -> str:
 def _prepare_image(proposal: UpProposal, request: UpRequest, machines: Machines) -> Steps:
     step = PrepareImage(
         machines,
-        baked=request.install and request.baked,
+        baked=request.install,
         removed=proposal.full_plan.nodes("remove"),
         expected=_Effects.of(proposal).of_settings,
     )

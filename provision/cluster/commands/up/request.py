@@ -16,11 +16,10 @@ from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 class UpRequest:
     """The function ``up`` in ``provision.cluster.up`` explains the fields."""
 
-    options: ClusterRequest | Mapping[str, Any]
+    options: ClusterRequest
     driver: str | None = None
     driver_options: Mapping[str, str] = field(default_factory=dict)
     install: bool = True
-    baked: bool = True
     project: ProjectFile | None = None
     variables: Mapping[str, Any] | None = field(default=None, repr=False)
     wait: float = DRAIN_TIMEOUT

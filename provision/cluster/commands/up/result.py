@@ -6,12 +6,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.up import old_arguments
 from provision.notices import Notice
 
 
 @dataclass(frozen=True, slots=True)
-class Up(old_arguments.OldResult):
+class Up:
     """The result of `up`.
 
     Parameters:

@@ -23,6 +23,7 @@ from provision.cluster.placement import pins
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.swarm.state import data_root
 from provision.errors import MachineError
+from provision.machines.migrations.replacement import unpack_commands
 from provision.notices import Notice
 from provision.terminal import clean
 
@@ -182,24 +183,17 @@ def _unpack_all(operation: Operation, node: Node, saved: SavedVolumes) -> None:
             archives.unpack_all(operation.cluster, node.name, paths, {}, file, operation.progress)
         archives.switch(operation, node.name, names)
     else:
-        _unpack_format_1(operation, node, saved)
+        archives.switch(operation, node.name, saved.names, empty=True)
+        volumes = {archive_name(name): name for name in saved.names}
+        for archive, command in unpack_commands(volumes, MARKS, data_root(operation, node)):
+            if archive in saved.archives:
+                with (saved.folder / archive).open("rb") as file:
+                    _run(operation, node, *command, stdin=file)
     for name, source in saved.sources.items():
         for token in source.tokens:
             operation.view.call(node, data.mark, {name: {}}, token, action="mark its data")
         kind = "folder" if name.startswith("/") else "volume"
         operation.progress(clean(f"{node.name}: restored {kind} {name}"))
-
-
-def _unpack_format_1(operation: Operation, node: Node, saved: SavedVolumes) -> None:
-    """Unpack the plain tar files of a replacement that 0.5.0 or an earlier release has begun."""
-    archives.switch(operation, node.name, saved.names, empty=True)
-    volumes = f"{data_root(operation, node)}/volumes"
-    folders = {archive_name(name): f"{volumes}/{name}/_data" for name in saved.names}
-    script = f'rm -rf "$0.provision"; {shlex.join(data.TAR)} -C "$0" -xpf -; sync -f "$0"'
-    for name, folder in (folders | {MARKS: volumes}).items():
-        if name in saved.archives:
-            with (saved.folder / name).open("rb") as file:
-                _run(operation, node, "sh", "-ec", script, folder, stdin=file)
 
 
 def _names(users: Sequence[Mapping[str, Any]]) -> str:

@@ -3,14 +3,14 @@
 import json
 
 import pytest
+from provision.old_names import stacks
 
 from provision.agent.docker.convergence import Watch
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.system import kernel
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import manager_of
-from provision.old_names import stacks
-from provision.stacks.planning.carry_over import is_carried_over
+from provision.stacks.planning.earlier_releases.carry_over import is_carried_over
 from tests.contract import deployed
 from tests.integration.cluster.existing.servers import created_cluster
 from tests.stored.recordings import CREATE_IMAGE

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.model.request import ClusterRequest, apply
 from provision.errors import UsageError
-from provision.machines.old_shape import to_declaration, to_shape
+from provision.machines.migrations.shape import to_declaration, to_shape
 from provision.machines.vagrant.shape import box_of
 
 

@@ -238,9 +238,10 @@ def test_import_with_take_over_moves_a_cluster(shared: SharedCluster) -> None:
     assert changes(new_owner.run("up").stdout) == 0
     network = docker.from_env().networks.get(f"provision-{shared.home.cluster}")
     network.disconnect(shared.server, force=True)
-    output = new_owner.run("down", "--yes").stdout
-    assert f"{shared.node}: removed" in output
-    assert f"{shared.server}: not part of the cluster any more" in output
+    assert "ci would keep access" in new_owner.run("down", "--yes", expect=2).stderr
+    removal = new_owner.run("node", "remove", "--force", "--yes", shared.server)
+    assert "may accept ci" in removal.stdout + removal.stderr
+    assert f"{shared.node}: removed" in new_owner.run("down", "--yes").stdout
     label: dict[str, Any] = {"label": f"provision.cluster={shared.home.cluster}"}
     assert docker.from_env().containers.list(all=True, filters=label) == []
     assert docker.from_env().containers.get(shared.server).status == "running"

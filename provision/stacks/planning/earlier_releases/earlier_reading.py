@@ -18,7 +18,7 @@ from provision.compose.review import READING_LABEL
 from provision.compose.section import Section
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location
-from provision.stacks.planning.spec_settings import (
+from provision.stacks.planning.earlier_releases.spec_settings import (
     CONTAINER,
     Key,
     Settings,

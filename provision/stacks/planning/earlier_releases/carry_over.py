@@ -21,8 +21,13 @@ from provision.compose.for_swarm import IMPLIED_KEY, SHARED_MEMORY, Implied
 from provision.compose.objections import Unfollowed
 from provision.compose.stack import Stack
 from provision.errors import DataError
-from provision.stacks.planning.earlier_reading import EARLIER, LABEL, READING, with_earlier_reading
-from provision.stacks.planning.review import refuse_unread_dotenv, was_reviewed
+from provision.stacks.planning.earlier_releases.earlier_reading import (
+    EARLIER,
+    LABEL,
+    READING,
+    with_earlier_reading,
+)
+from provision.stacks.planning.earlier_releases.unreviewed import refuse_unread_dotenv, was_reviewed
 
 __all__ = ["LABEL", "READING", "UNTIL", "carry_over", "is_carried_over"]
 
