@@ -11,6 +11,8 @@ logins key USER KEY  sshd's AuthorizedKeysCommand
 Each login is set up only once, so that a later `provision up` keeps what playbooks have done.
 """
 
+from __future__ import annotations
+
 import contextlib
 import fnmatch
 import glob
@@ -24,6 +26,34 @@ import subprocess
 import sys
 import time
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, TypedDict  # novermin
+
+    Json = dict[str, Any]
+    Account = pwd.struct_passwd
+    Settings = dict[str, list[str]]
+
+    class Login(TypedDict):
+        user: str
+        password: str | None
+        become_password: str | None
+        method: str
+        asks_for_roots: bool
+
+    class State(TypedDict, total=False):
+        key: str
+        image: list[str]
+        created: list[str]
+        done: list[str]
+        port: int
+        first_port: int
+        host_keys: list[str]
+        is_forwarded: bool
+        has_key_command: bool
+        has_played: bool
+
+
 PROGRAM = "/usr/lib/provision/logins.py"
 STATE = "/var/lib/provision/rehearsal-logins"
 SSHD_CONFIG = "/etc/ssh/sshd_config"
@@ -36,14 +66,14 @@ class Failure(Exception):
     """A program has failed."""
 
 
-def run(*argv, stdin=""):
+def run(*argv: str, stdin: str = "") -> str:
     process = subprocess.run(argv, input=stdin, capture_output=True, text=True, check=False)
     if process.returncode:
         raise Failure(f"{argv[0]} failed: {(process.stderr or process.stdout).strip()}")
     return process.stdout
 
 
-def output(*argv):
+def output(*argv: str) -> str:
     """Return what a program prints, or "" if it fails."""
     try:
         return run(*argv)
@@ -51,7 +81,7 @@ def output(*argv):
         return ""
 
 
-def read(path):
+def read(path: str) -> str:
     try:
         with open(path, encoding="utf-8", errors="surrogateescape") as file:
             return file.read()
@@ -59,7 +89,7 @@ def read(path):
         return ""
 
 
-def write(path, text, mode=0o644):
+def write(path: str, text: str, mode: int = 420) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path + ".new", "w", encoding="utf-8", errors="surrogateescape") as file:
         os.fchmod(file.fileno(), mode)
@@ -67,15 +97,16 @@ def write(path, text, mode=0o644):
     os.replace(path + ".new", path)
 
 
-def load_state():
-    return json.loads(read(STATE + "/state.json") or "{}")
+def load_state() -> State:
+    state: State = json.loads(read(STATE + "/state.json") or "{}")
+    return state
 
 
-def save_state(state):
+def save_state(state: State) -> None:
     write(STATE + "/state.json", json.dumps(state))
 
 
-def account_of(user):
+def account_of(user: str) -> Account | None:
     try:
         return pwd.getpwnam(user)
     except KeyError:
@@ -85,12 +116,12 @@ def account_of(user):
 # Accounts
 
 
-def prepare(request):
+def prepare(request: Json) -> Json:
     state = load_state()
     if not state:
         users = [account.pw_name for account in pwd.getpwall()]
         state = {"key": request["key"], "image": users, "created": [], "done": [], "port": 22}
-        state.update(host_keys=host_keys(), is_forwarded=request["is_forwarded"])
+        state.update({"host_keys": host_keys(), "is_forwarded": request["is_forwarded"]})
         save_state(state)
     is_changed = state["key"] != request["key"] or not state.get("has_key_command")
     state["key"] = request["key"]
@@ -107,7 +138,7 @@ def prepare(request):
     return {"changed": is_changed or bool(accounts)}
 
 
-def is_to_set_up(user, state):
+def is_to_set_up(user: str, state: State) -> bool:
     """Return False for a login that is set up, and for an account that a playbook has created."""
     if user in state["done"]:
         return False
@@ -116,7 +147,7 @@ def is_to_set_up(user, state):
     return user in state["image"] and not state.get("has_played")
 
 
-def first_run(request):
+def first_run(request: Json) -> Json:
     state = load_state()
     if not state or state.get("has_played"):
         return {}
@@ -140,7 +171,7 @@ def first_run(request):
     return {"port": request["port"]}
 
 
-def set_up(wanted, state):
+def set_up(wanted: Login, state: State) -> bool:
     """Make a user the first one of a new server. Return whether sshd has to restart."""
     user = wanted["user"]
     if account_of(user) is None:
@@ -150,7 +181,7 @@ def set_up(wanted, state):
         group = ["--gid", user] if has_group else ["--user-group"]
         # With "!", sshd would take the account for locked after `UsePAM no`.
         run("useradd", "--create-home", "--shell", "/bin/bash", "--password", "*", *group, user)
-    authorize(account_of(user), state["key"])
+    authorize(pwd.getpwnam(user), state["key"])
     passwords = {user: wanted["password"]}
     if user != "root":
         run("usermod", "--append", "--groups", "sudo", "--shell", "/bin/bash", user)
@@ -171,7 +202,7 @@ def set_up(wanted, state):
     return True
 
 
-def authorize(account, key):
+def authorize(account: Account, key: str) -> None:
     folder = os.path.join(account.pw_dir, ".ssh")
     path = os.path.join(folder, "authorized_keys")
     os.makedirs(folder, mode=0o700, exist_ok=True)
@@ -182,14 +213,14 @@ def authorize(account, key):
         os.chown(own, account.pw_uid, account.pw_gid)
 
 
-def sudo_file(user):
+def sudo_file(user: str) -> str:
     """Return a name that sudo does not skip, and that most files of playbooks override."""
     return "/etc/sudoers.d/90-first-user-" + re.sub(r"[^\w-]", "_", user)
 
 
-def write_sudo_rule(wanted, *, is_in_image):
+def write_sudo_rule(wanted: Login, *, is_in_image: bool) -> None:
     user = wanted["user"]
-    name = user if re.fullmatch(r"[a-z_][\w.-]*", user) else f"#{account_of(user).pw_uid}"
+    name = user if re.fullmatch(r"[a-z_][\w.-]*", user) else f"#{pwd.getpwnam(user).pw_uid}"
     if not wanted["become_password"]:
         rule = f"{name} ALL=(ALL:ALL) NOPASSWD: ALL\n"
     elif wanted["asks_for_roots"] and wanted["method"] == "sudo":
@@ -202,7 +233,7 @@ def write_sudo_rule(wanted, *, is_in_image):
     write(sudo_file(user), rule, 0o440)
 
 
-def remove_sudo_rule(user):
+def remove_sudo_rule(user: str) -> None:
     with contextlib.suppress(FileNotFoundError):
         os.remove(sudo_file(user))
 
@@ -210,7 +241,7 @@ def remove_sudo_rule(user):
 # The SSH server
 
 
-def configure(keyword, value):
+def configure(keyword: str, value: str | int) -> None:
     """Change a setting of sshd on the line that has it, or that shows its default."""
     line = f"{keyword} {value}"
     in_use = re.compile(rf"(?mi)^{keyword}[ \t].*$")
@@ -228,7 +259,7 @@ def configure(keyword, value):
     )
 
 
-def write_key_command(state):
+def write_key_command(state: State) -> None:
     """Give sshd its options outside of the files that playbooks manage."""
     options = f'-o "AuthorizedKeysCommand={PROGRAM} key %%u %%k" -o AuthorizedKeysCommandUser=root'
     if state["is_forwarded"]:  # This port adds to those in sshd_config.
@@ -236,11 +267,11 @@ def write_key_command(state):
     write(SERVICE, f"[Service]\nExecStart=\nExecStart=/usr/sbin/sshd -D $SSHD_OPTS {options}\n")
 
 
-def has_socket():
+def has_socket() -> bool:
     return output("systemctl", "is-active", "ssh.socket").strip() == "active"
 
 
-def restart_sshd(state):
+def restart_sshd(state: State) -> None:
     """Restart sshd, which keeps the open sessions."""
     units = ["ssh.socket", "ssh.service"] if has_socket() else ["ssh.service"]
     # Ubuntu's generator gives the socket the ports of sshd_config.
@@ -255,7 +286,7 @@ def restart_sshd(state):
     output("systemctl", "reset-failed", *units)
 
 
-def listen(request):
+def listen(request: Json) -> Json:
     state, port = load_state(), request["port"]
     if port != state["port"]:
         if port not in listening_ports():
@@ -266,23 +297,23 @@ def listen(request):
     return report({"users": []})
 
 
-def settings_for(user):
+def settings_for(user: str) -> Settings:
     """Return the words of each setting of sshd. There are none if its configuration is invalid."""
     os.makedirs("/run/sshd", exist_ok=True)
     client, _, server, port = os.environ.get("SSH_CONNECTION", "::1 0 ::1 22").split()
     connection = f"user={user},host={client},addr={client},laddr={server},lport={port}"
-    settings = {}
+    settings: Settings = {}
     for line in output("/usr/sbin/sshd", "-T", "-C", connection).splitlines():
         keyword, _, value = line.partition(" ")
         settings.setdefault(keyword.lower(), []).extend(value.split())
     return settings
 
 
-def configured_ports():
+def configured_ports() -> list[int]:
     return [int(port) for port in settings_for("root").get("port", ())]
 
 
-def listening_addresses():
+def listening_addresses() -> list[tuple[str, int]]:
     """Return pairs of an address and a port, without the loopback ports of X11 forwarding."""
     sockets = output("ss", "-Hltnp").splitlines()
     places = [line.split()[3] for line in sockets if '"sshd"' in line]
@@ -296,11 +327,11 @@ def listening_addresses():
     ]
 
 
-def listening_ports():
+def listening_ports() -> list[int]:
     return sorted({port for _, port in listening_addresses()})
 
 
-def host_keys():
+def host_keys() -> list[str]:
     keys = (read(path).split()[:2] for path in sorted(glob.glob("/etc/ssh/ssh_host_*_key.pub")))
     return [" ".join(key) for key in keys if len(key) == 2]
 
@@ -308,13 +339,13 @@ def host_keys():
 # Keys
 
 
-def keys_in(lines):
+def keys_in(lines: list[str]) -> list[str]:
     """Return the keys that allow a shell."""
     matches = (KEY.search(line) for line in lines if not line.lstrip().startswith("#"))
     return [m[1] for m in matches if m and "command=" not in m.string[: m.start()].lower()]
 
 
-def usable_keys(account, settings):
+def usable_keys(account: Account, settings: Settings) -> list[str]:
     """Return the keys of a user that sshd would read."""
     tokens = {"%%": "%", "%h": account.pw_dir, "%u": account.pw_name, "%U": str(account.pw_uid)}
     keys = []
@@ -326,7 +357,7 @@ def usable_keys(account, settings):
     return keys
 
 
-def is_protected(path, account):
+def is_protected(path: str, account: Account) -> bool:
     """Return whether only the user and root can change a file. See StrictModes in sshd_config."""
     path, home = os.path.realpath(path), os.path.realpath(account.pw_dir)
     while True:
@@ -341,12 +372,12 @@ def is_protected(path, account):
         path = os.path.dirname(path)
 
 
-def members(gid):
+def members(gid: int) -> set[str]:
     listed = [name for group in grp.getgrall() if group.gr_gid == gid for name in group.gr_mem]
     return {*listed, *(account.pw_name for account in pwd.getpwall() if account.pw_gid == gid)}
 
 
-def read_as(account, path):
+def read_as(account: Account, path: str) -> str:
     if os.geteuid() == account.pw_uid:
         return read(path)
     os.setgroups(os.getgrouplist(account.pw_name, account.pw_gid))
@@ -359,7 +390,7 @@ def read_as(account, path):
         os.setegid(0)
 
 
-def has_operators_key(account, settings, own_key):
+def has_operators_key(account: Account, settings: Settings, own_key: str) -> bool:
     """Return whether a user accepts a key that may be the operator's."""
     sources = (
         settings.get(name, ["none"]) for name in ("authorizedkeyscommand", "trustedusercakeys")
@@ -368,7 +399,7 @@ def has_operators_key(account, settings, own_key):
     return has_other_source or bool(set(usable_keys(account, settings)) - {own_key})
 
 
-def stand_in(user, offered):
+def stand_in(user: str, offered: str) -> None:
     """Accept the cluster's key for a user who has other keys, in place of the operator's."""
     line, account = load_state()["key"], account_of(user)
     own_key = line.split()[1]
@@ -386,14 +417,14 @@ def stand_in(user, offered):
 # Reports
 
 
-def report(request):
+def report(request: Json) -> Json:
     state = load_state()
     own_key = state["key"].split()[1]
     users, stand_ins = {}, glob.glob(STATE + "/stand-ins/*.used")
     for user in request["users"]:
         account, settings = account_of(user), settings_for(user)
         users[user] = {
-            "has_key": bool(account) and has_operators_key(account, settings, own_key),
+            "has_key": account is not None and has_operators_key(account, settings, own_key),
             "obstacle": obstacle(account, settings) if account else "the user does not exist",
             "allows_passwords": allows_passwords(user, settings),
         }
@@ -408,12 +439,12 @@ def report(request):
     }
 
 
-def allows_passwords(user, settings):
+def allows_passwords(user: str, settings: Settings) -> bool:
     is_root_restricted = user == "root" and settings.get("permitrootlogin") != ["yes"]
     return settings.get("passwordauthentication") == ["yes"] and not is_root_restricted
 
 
-def obstacle(account, settings):
+def obstacle(account: Account, settings: Settings) -> str:
     """Return the likely reason why sshd refuses a user, or ""."""
     user = account.pw_name
     groups = [group.gr_name for group in grp.getgrall() if user in members(group.gr_gid)]
@@ -429,11 +460,11 @@ def obstacle(account, settings):
     return obstacle_of_account(account, settings) or obstacle_of_keys(account, settings)
 
 
-def is_listed(names, patterns):
+def is_listed(names: list[str], patterns: list[str]) -> bool:
     return any(fnmatch.filter(names, pattern.partition("@")[0]) for pattern in patterns)
 
 
-def obstacle_of_account(account, settings):
+def obstacle_of_account(account: Account, settings: Settings) -> str:
     shell = account.pw_shell or "/bin/sh"
     if os.path.basename(shell) in ("nologin", "false") or not os.path.exists(shell):
         return f"the user's shell {shell} allows no login"
@@ -447,7 +478,7 @@ def obstacle_of_account(account, settings):
     return ""
 
 
-def obstacle_of_keys(account, settings):
+def obstacle_of_keys(account: Account, settings: Settings) -> str:
     methods = settings.get("authenticationmethods", ["any"])
     if not {"any", "publickey"}.intersection(methods):
         return f"sshd has `AuthenticationMethods {' '.join(methods)}`"
@@ -458,7 +489,7 @@ def obstacle_of_keys(account, settings):
     return ""
 
 
-def main(action, *arguments):
+def main(action: str, *arguments: str) -> None:
     os.umask(0o022)
     os.environ["PATH"] = "/usr/sbin:/usr/bin:/sbin:/bin"
     if action == "key":

@@ -3,6 +3,8 @@
 It prints "changed" if it has done anything.
 """
 
+from __future__ import annotations
+
 import glob
 import hashlib
 import json
@@ -15,6 +17,10 @@ from ipaddress import ip_network
 import downloads
 from keeper import RUNTIME, STATE, load, open_hosts, save, show
 from layout import Layout
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from layout import Original, Settings
 
 SERVICE = "provision-rehearsal-network.service"
 FOLDER = os.path.dirname(os.path.abspath(__file__))
@@ -39,7 +45,7 @@ HOSTS, COMMENT = "/etc/hosts", " # rehearsal"
 NOWHERE = "169.254.53.54"
 
 
-def original_network(settings):
+def original_network(settings: Settings) -> Original:
     """Return the network of the machine before any playbook has changed it."""
     interfaces = {
         entry["local"]: link["ifname"]
@@ -74,7 +80,9 @@ def original_network(settings):
     }
 
 
-def hosts_lines(settings, host_name, names, has_name_server):
+def hosts_lines(
+    settings: Settings, host_name: str, names: dict[str, list[str]], has_name_server: bool
+) -> list[str]:
     """Return the lines for /etc/hosts. The first one decides the fact ``fqdn``.
 
     Others would hide those that a playbook adds for the same names. So a name stays with the name
@@ -92,7 +100,7 @@ def hosts_lines(settings, host_name, names, has_name_server):
     return [line + COMMENT for line in lines]
 
 
-def with_hosts_lines(text, lines, had_lines):
+def with_hosts_lines(text: str, lines: list[str], had_lines: bool) -> str:
     """Return /etc/hosts with these lines. A file that a playbook has replaced stays as it is."""
     others = [line for line in text.splitlines() if not line.endswith(COMMENT)]
     if had_lines and len(others) == len(text.splitlines()):
@@ -100,7 +108,7 @@ def with_hosts_lines(text, lines, had_lines):
     return "".join(f"{line}\n" for line in [*lines, *others])
 
 
-def write(path, text):
+def write(path: str, text: str) -> bool:
     """Write a file in place, and return whether it has changed."""
     if downloads.read(path) == text:
         return False
@@ -110,11 +118,11 @@ def write(path, text):
     return True
 
 
-def systemctl(*arguments):
+def systemctl(*arguments: str) -> bool:
     return subprocess.run(["systemctl", "--quiet", *arguments], check=False).returncode == 0
 
 
-def start():
+def start() -> None:
     if write(f"/etc/systemd/system/{SERVICE}", UNIT) or not systemctl("is-enabled", SERVICE):
         systemctl("enable", SERVICE)
     if not systemctl("restart", SERVICE):
@@ -127,9 +135,9 @@ def start():
         systemctl("try-restart", "systemd-resolved.service")
 
 
-def main():
+def main() -> None:
     os.umask(0o022)
-    settings = json.load(sys.stdin)
+    settings: Settings = json.load(sys.stdin)
     sources = [downloads.read(path) for path in sorted(glob.glob(f"{FOLDER}/*.py"))]
     digest = hashlib.sha256(json.dumps([settings, sources], sort_keys=True).encode()).hexdigest()
     finished = load(f"{STATE}/finished.json", {})

@@ -1,5 +1,7 @@
 """Find the name servers, proxies and package mirrors in the machine's configuration."""
 
+from __future__ import annotations
+
 import contextlib
 import glob
 import re
@@ -7,6 +9,10 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 from ipaddress import ip_address
 from urllib.parse import urlsplit
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable
 
 _OF_USERS = (".pip/pip.conf", ".config/pip/pip.conf", ".npmrc", ".condarc")
 FILES = (
@@ -27,7 +33,7 @@ FILES = (
 RESOLVERS = ("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf", "/etc/dnsmasq.upstream")
 
 
-def read(path):
+def read(path: str) -> str:
     """Return the text of a file, or "" if it cannot be read."""
     try:
         with open(path, encoding="utf-8", errors="replace") as file:
@@ -36,7 +42,7 @@ def read(path):
         return ""
 
 
-def configured(patterns=FILES):
+def configured(patterns: Iterable[str] = FILES) -> list[tuple[str, int]]:
     """Return the host and the port of each URL in the settings of package managers."""
     text = "\n".join(read(path) for pattern in patterns for path in glob.glob(pattern))
     text = re.sub(r"(?m)^\s*(#|//|;).*", "", text)
@@ -51,37 +57,37 @@ def configured(patterns=FILES):
     return sorted(endpoints)
 
 
-def _resolver_settings(keywords):
+def _resolver_settings(keywords: list[str]) -> list[str]:
     lines = (line.split() for path in RESOLVERS for line in read(path).splitlines())
     values = (value for words in lines if words and words[0] in keywords for value in words[1:])
     return list(dict.fromkeys(values))
 
 
-def name_servers():
+def name_servers() -> list[str]:
     """Return the name servers, without those on the machine itself."""
     return list(filter(_is_remote, _resolver_settings(["nameserver"])))
 
 
-def search_domains():
+def search_domains() -> list[str]:
     return [domain.lower().rstrip(".") for domain in _resolver_settings(["search", "domain"])]
 
 
-def resolve(hosts):
+def resolve(hosts: Iterable[str]) -> dict[str, list[str]]:
     """Return the addresses of each host. A name that cannot be resolved has none."""
 
-    def addresses(host):
+    def addresses(host: str) -> list[str]:
         try:
             answers = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
         except (OSError, UnicodeError):
             return []
-        return sorted(filter(_is_remote, {answer[4][0] for answer in answers}))
+        return sorted(filter(_is_remote, {str(answer[4][0]) for answer in answers}))
 
     hosts = sorted(set(hosts))
     with ThreadPoolExecutor(8) as pool:
         return dict(zip(hosts, pool.map(addresses, hosts)))
 
 
-def _is_remote(text):
+def _is_remote(text: str) -> bool:
     try:
         address = ip_address(text)
     except ValueError:

@@ -1,5 +1,7 @@
 """The service that sets up the machine's network, and restores what a playbook removes from it."""
 
+from __future__ import annotations
+
 import contextlib
 import json
 import os
@@ -15,6 +17,12 @@ import nftables
 import office
 from layout import NAME_SERVER_LINK, Layout, is_in
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from layout import Original, Settings
+
 STATE = "/var/lib/provision-rehearsal-network"
 RUNTIME = "/run/provision-rehearsal-network"
 
@@ -23,12 +31,12 @@ _READ_MIRRORS, _RESOLVE_MIRRORS = 0.5, 60
 """Intervals in seconds. Package managers try again for longer than the first one."""
 
 
-def load(path, default=None):
+def load(path: str, default: object = None) -> Any:
     text = downloads.read(path)
     return json.loads(text) if text else default
 
 
-def save(path, value):
+def save(path: str, value: object) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     temporary = f"{path}.{os.getpid()}.{threading.get_ident()}"
     with open(temporary, "w", encoding="utf-8") as file:
@@ -39,18 +47,20 @@ def save(path, value):
     os.replace(temporary, path)
 
 
-def show(*arguments):
+def show(*arguments: str) -> list[dict[str, Any]]:
     """Return what ``ip`` shows about IPv4."""
-    return json.loads(subprocess.check_output(["ip", "-j", "-4", *arguments], text=True) or "[]")
+    output = subprocess.check_output(["ip", "-j", "-4", *arguments], text=True)
+    rows: list[dict[str, Any]] = json.loads(output or "[]")
+    return rows
 
 
-def open_hosts(settings):
+def open_hosts(settings: Settings) -> set[str]:
     """Return the names and addresses that are open to the machine. A server is none of them."""
     hosts = {*settings["open_hosts"], *(host for host, _ in downloads.configured())}
     return hosts - settings["names"].keys()
 
 
-def _change(entries, verbs):
+def _change(entries: list[list[str]], verbs: dict[str, str]) -> None:
     """Run ``ip``, and ignore what exists already or has to wait for its link."""
     for family in ("-4", "-6"):
         lines = [f"{kind} {verbs[kind]} {text}\n" for of, kind, text in entries if of == family]
@@ -61,42 +71,45 @@ def _change(entries, verbs):
             )
 
 
-def _set_quietly(path, value):
+def _set_quietly(path: str, value: str) -> None:
     with contextlib.suppress(OSError), open(path, "w", encoding="ascii") as file:
         file.write(value)
 
 
-def _set_macvlan(name, *settings):
+def _set_macvlan(name: str, *settings: str) -> bool:
     command = ["ip", "link", "set", "dev", name, "type", "macvlan", *settings]
     return subprocess.run(command, check=False).returncode == 0
 
 
-def _link_address(address, interface):
+def _link_address(address: str, interface: str) -> str:
     """Return the MAC address of a neighbor, or "" if it has not been in contact."""
     neighbors = show("neighbor", "show", address, "dev", interface)
     return next((entry["lladdr"] for entry in neighbors if "lladdr" in entry), "")
 
 
-def _subscribe(protocol, groups):
+def _subscribe(protocol: int, groups: int) -> socket.socket:
     kernel = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, protocol)
     kernel.bind((0, groups))
     return kernel
 
 
 class Keeper:
-    def __init__(self):
-        self._settings = load(f"{STATE}/settings.json")
-        self._original = load(f"{STATE}/original.json")
-        self._resolved = load(f"{STATE}/resolved.json", {})
+    def __init__(self) -> None:
+        self._settings: Settings = load(f"{STATE}/settings.json")
+        self._original: Original = load(f"{STATE}/original.json")
+        self._resolved: dict[str, list[str]] = load(f"{STATE}/resolved.json", {})
         self._layout = Layout(self._settings, self._original)
         self._lock = threading.Lock()
-        self._chains, self._table = None, None
+        self._chains: list[nftables.Chain] | None = None
+        self._table: bytes | None = None
         self._shows_own_addresses = False
-        self._office, self._entrance, self._ssh_ports = None, "", set()
+        self._office: tuple[str, str] | None = None
+        self._entrance = ""
+        self._ssh_ports: set[str] = set()
         self._refusal = ""
         """Why the machine has no packet rules."""
 
-    def run(self):
+    def run(self) -> None:
         routes = _subscribe(socket.NETLINK_ROUTE, _IPV4_CHANGES)
         sources = [routes]
         try:
@@ -120,7 +133,7 @@ class Keeper:
             if changed != [routes]:
                 self._follow_firewall()
 
-    def _follow_firewall(self):
+    def _follow_firewall(self) -> None:
         self._ssh_ports = office.ssh_ports()
         main, servers = self._settings["main"].partition("/")[0], self._settings["server_addresses"]
         rules = office.firewall_rules()
@@ -133,7 +146,7 @@ class Keeper:
             self._apply()
             self._report()
 
-    def _move_entrance(self, name):
+    def _move_entrance(self, name: str) -> None:
         """Let an added interface get a copy of the controller's packets, in place of its own."""
         if name == self._entrance:
             return
@@ -144,7 +157,7 @@ class Keeper:
         if sender and _set_macvlan(name, "mode", "source", "macaddr", "set", sender):
             self._entrance = name
 
-    def _add_interfaces(self):
+    def _add_interfaces(self) -> None:
         """Add the server's interfaces. They share the machine's link, so that VRRP works."""
         for name in self._layout.interfaces:
             kind = ["link", self._original["interface"], "type", "macvlan", "mode", "bridge"]
@@ -154,13 +167,13 @@ class Keeper:
                 _set_quietly(f"/proc/sys/net/ipv4/conf/{name}/{setting}", value)
             subprocess.run(["ip", "link", "set", "dev", name, "up"], check=False)
 
-    def _start_name_server(self):
+    def _start_name_server(self) -> None:
         server = name_server.NameServer(
             self._layout.names(), self._upstreams, downloads.search_domains
         )
         threading.Thread(target=server.serve, args=[name_server.listen()], daemon=True).start()
 
-    def _upstreams(self):
+    def _upstreams(self) -> list[str]:
         """Return the first name servers, after those of the playbook that the project allows."""
         networks = self._settings["allowed_networks"]
         allowed = [
@@ -170,8 +183,8 @@ class Keeper:
         ]
         return allowed + self._original["name_servers"]
 
-    def _follow_mirrors(self):
-        hosts, resolved_at = None, 0
+    def _follow_mirrors(self) -> None:
+        hosts, resolved_at = None, 0.0
         while True:
             present = open_hosts(self._settings)
             if present != hosts or time.monotonic() > resolved_at + _RESOLVE_MIRRORS:
@@ -188,7 +201,7 @@ class Keeper:
                 self._follow_firewall()
             time.sleep(_READ_MIRRORS)
 
-    def _apply(self):
+    def _apply(self) -> None:
         with self._lock:
             addresses = [address for values in self._resolved.values() for address in values]
             layout = Layout(self._settings, self._original, addresses, *self._local_networks())
@@ -207,7 +220,7 @@ class Keeper:
             if entries != earlier:
                 save(f"{RUNTIME}/entries.json", entries)
 
-    def _load_packet_rules(self, chains):
+    def _load_packet_rules(self, chains: list[nftables.Chain]) -> None:
         is_loaded = chains == self._chains and nftables.identity() == self._table
         if self._refusal or is_loaded:
             return
@@ -219,17 +232,17 @@ class Keeper:
             self._refusal = f"nftables: {error.strerror}"
         self._chains, self._table = chains, nftables.identity() or b"lost"
 
-    def _load_what_is_allowed(self, chains):
+    def _load_what_is_allowed(self, chains: list[nftables.Chain]) -> None:
         try:
             nftables.load(chains)
         except PermissionError:  # New kernels let no rootless Engine overwrite packets.
             nftables.load([chain for chain in chains if chain.kind == "nat"])
             self._shows_own_addresses = True
 
-    def _local_networks(self):
+    def _local_networks(self) -> tuple[list[str], list[str]]:
         """Return the networks that the machine has created, and those of them that are VPNs."""
-        first = (self._original["uplink"], self._original["interface"], NAME_SERVER_LINK)
-        first += tuple(self._layout.interfaces)
+        first = [self._original["uplink"], self._original["interface"], NAME_SERVER_LINK]
+        first += list(self._layout.interfaces)
         routes = [
             route
             for route in show("route")
@@ -244,7 +257,7 @@ class Keeper:
         tunnels = [route["dst"] for route in routes if route["dev"] in holders]
         return [route["dst"] for route in routes], tunnels
 
-    def _report(self):
+    def _report(self) -> None:
         """Write what differs from the servers, for provision's verdict."""
         present = subprocess.check_output(["ip", "-o", "address"], text=True)
         missing = [address for address in self._layout.own if f" {address}/" not in present]
@@ -263,7 +276,7 @@ class Keeper:
         save(f"{RUNTIME}/report.json", report)
 
 
-def _notify_systemd():
+def _notify_systemd() -> None:
     address = os.environ.get("NOTIFY_SOCKET")
     if address:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:

@@ -4,10 +4,62 @@ Routes alone lead the servers' addresses to the machines and close the other net
 firewall of a playbook can undo this. Packet rules add what routes cannot do.
 """
 
-from ipaddress import ip_address, ip_interface, ip_network
+from __future__ import annotations
+
+from ipaddress import IPv4Network, IPv6Network, ip_address, ip_interface, ip_network
 
 import nftables as nft
 from nftables import DESTINATION, SOURCE, Chain
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+    from typing import TypedDict  # novermin
+
+    Entry = tuple[str, str, str]
+    """The family, the kind of object, and the other arguments of ``ip``."""
+
+    class Peer(TypedDict):
+        machine: str
+        cluster: str
+        sources: dict[str, str]
+
+    class Target(TypedDict):
+        machine: str
+        addresses: list[str]
+
+    class Settings(TypedDict):
+        machine: str
+        own_names: list[str]
+        addresses: list[str]
+        main: str
+        cluster: str
+        interfaces: dict[str, str]
+        peers: list[Peer]
+        names: dict[str, Target]
+        server_addresses: list[str]
+        closed_ranges: list[str]
+        allowed_networks: list[str]
+        open_hosts: list[str]
+        proxies: list[tuple[str, int]]
+
+    class Service(TypedDict):
+        host: str
+        port: int
+        address: str
+
+    class Original(TypedDict):
+        machine: str
+        controller: str
+        host_name: str
+        interface: str
+        uplink: str
+        links: list[str]
+        gateway: str
+        addresses: list[str]
+        name_servers: list[str]
+        services: list[Service]
+
 
 NAME_SERVER, NAME_SERVER_LINK = "169.254.53.53", "vethrehearsal"
 MARK = 0x2000
@@ -24,11 +76,11 @@ _LOCAL_DSCPS = range(3, 64, 4)  # as in provision/agent/guard/sockets.py
 _RECURSION_DESIRED = (2, 0x01)
 
 
-def is_ipv4(text):
+def is_ipv4(text: str) -> bool:
     return ":" not in text
 
 
-def is_in(address, networks):
+def is_in(address: str, networks: Iterable[str]) -> bool:
     return any(ip_address(address) in ip_network(network) for network in networks)
 
 
@@ -43,7 +95,14 @@ class Layout:
         tunnels: those of them in which a VPN has taken over one of the server's addresses.
     """
 
-    def __init__(self, settings, original, downloads=(), local_networks=(), tunnels=()):
+    def __init__(
+        self,
+        settings: Settings,
+        original: Original,
+        downloads: Sequence[str] = (),
+        local_networks: Sequence[str] = (),
+        tunnels: Sequence[str] = (),
+    ) -> None:
         self._settings, self._original = settings, original
         self._downloads, self._local_networks = downloads, local_networks
         of_servers = set(settings["server_addresses"])
@@ -74,7 +133,7 @@ class Layout:
         }
         """The interfaces that only the server has, each with its address."""
 
-    def _neighborhood(self):
+    def _neighborhood(self) -> str | None:
         """Return the server's network, in which a floating address can move between machines."""
         if not self._main:
             return None
@@ -82,7 +141,7 @@ class Layout:
         is_allowed = any(_contains(outer, network) for outer in self._settings["allowed_networks"])
         return None if is_allowed or network in self._settings["closed_ranges"] else network
 
-    def names(self):
+    def names(self) -> dict[str, list[str]]:
         """Return the addresses of each server's name. A name without any leads nowhere."""
         needed = {service["host"] for service in self.needed}
         return {
@@ -91,10 +150,10 @@ class Layout:
             if name not in needed
         }
 
-    def has_ipv6(self):
+    def has_ipv6(self) -> bool:
         return not all(map(is_ipv4, [*self.own, *(route[0] for route in self._routes)]))
 
-    def entries(self, has_packet_rules):
+    def entries(self, has_packet_rules: bool) -> list[Entry]:
         """Return the addresses, routes and rules as arguments of ``ip``, without their verb."""
         return [
             *self._closing_routes(),
@@ -103,7 +162,7 @@ class Layout:
             *self._leading_routes(has_packet_rules),
         ]
 
-    def _addresses(self):
+    def _addresses(self) -> Iterator[Entry]:
         uplink, interface = self._original["uplink"], self._original["interface"]
         for address in self.own:
             if address == self._main:
@@ -119,7 +178,7 @@ class Layout:
             prefix = self._settings["main"].partition("/")[2] if shown == self._main else "24"
             yield "-4", "address", f"{shown}/{prefix} brd + dev {name} scope site noprefixroute"
 
-    def _leading_routes(self, has_packet_rules):
+    def _leading_routes(self, has_packet_rules: bool) -> Iterator[Entry]:
         uplink, interface = self._original["uplink"], self._original["interface"]
         table = f"table {PEERS_TABLE}"
         for address, machine, source in self._routes:
@@ -142,7 +201,7 @@ class Layout:
                 f"{_FACTS_PROBE} via {gateway} dev {uplink} src {self._main} {table}",
             )
 
-    def _closing_routes(self):
+    def _closing_routes(self) -> Iterator[Entry]:
         # These include the machines' addresses, whose routes disappear while a link is down.
         for address in self._closed:
             yield _family(address), "route", f"unreachable {address} table {SERVERS_TABLE}"
@@ -157,7 +216,7 @@ class Layout:
             if not any(_contains(allowed, network) for allowed in opened):
                 yield _family(network), "route", f"unreachable {network} table {RANGES_TABLE}"
 
-    def _rules(self, has_packet_rules):
+    def _rules(self, has_packet_rules: bool) -> list[Entry]:
         rules = [
             (_family(s["address"]), 9300, f"to {s['address']} dport {s['port']} lookup main")
             for s in self.needed
@@ -177,7 +236,7 @@ class Layout:
         # systemd-networkd deletes the rules of any other protocol when it starts.
         return [(family, "rule", f"pref {n} {rule} protocol kernel") for family, n, rule in rules]
 
-    def chains(self, office=""):
+    def chains(self, office: str = "") -> list[Chain]:
         """Return the packet rules, given the address with which firewalls see the controller."""
         queries = self._query_rules()
         disguises, restorations = self._firewall_rules(office)
@@ -195,12 +254,12 @@ class Layout:
             Chain("departures", "filter", nft.POSTROUTING, 350, departures),
         ]
 
-    def _on_machines(self):
+    def _on_machines(self) -> list[str]:
         """Return the IPv4 addresses that lead to machines."""
         machines = [self._settings["machine"], *(p["machine"] for p in self._settings["peers"])]
         return list(filter(is_ipv4, [*machines, *self.own, *(r[0] for r in self._routes)]))
 
-    def _query_rules(self):
+    def _query_rules(self) -> list[bytes]:
         """Send the DNS queries that would leave the machines to the rehearsal's name server."""
         is_query, redirect = nft.to_udp_port(53), nft.translate(DESTINATION, NAME_SERVER)
         inside = ["127.0.0.0/8", *self._on_machines(), *self._local_networks]
@@ -213,7 +272,7 @@ class Layout:
             is_query + nft.has_udp_bit(*_RECURSION_DESIRED) + redirect,
         ]
 
-    def _controller_rules(self):
+    def _controller_rules(self) -> list[bytes]:
         """Pass the controller's connections on to the server's address that their DSCP names."""
         to_machine = nft.address_in(DESTINATION, self._settings["machine"])
         dscps = dict(zip(self._settings["addresses"], _LOCAL_DSCPS))
@@ -223,7 +282,7 @@ class Layout:
             if is_ipv4(address) and address in dscps
         ]
 
-    def _source_rules(self):
+    def _source_rules(self) -> list[bytes]:
         """Give containers the server's address toward peers, and keep it from going elsewhere."""
         own = [nft.address_in(SOURCE, address) for address in self.own if is_ipv4(address)]
         to_peers = nft.leaves_through(self._original["interface"])
@@ -235,12 +294,13 @@ class Layout:
                 rules += [to_peer + from_server + nft.ACCEPT for from_server in own]
                 rules.append(to_peer + nft.translate(SOURCE, source))
         rules += [nft.address_in(DESTINATION, a) + nft.ACCEPT for a in self._on_machines()]
-        if self._neighborhood():
-            to_neighbor = to_peers + nft.address_in(DESTINATION, self._neighborhood())
+        neighborhood = self._neighborhood()
+        if neighborhood:
+            to_neighbor = to_peers + nft.address_in(DESTINATION, neighborhood)
             rules += [to_neighbor + from_server + nft.ACCEPT for from_server in own]
         return rules + [outward + from_server + nft.MASQUERADE for from_server in own]
 
-    def _transit_rules(self):
+    def _transit_rules(self) -> tuple[list[bytes], list[bytes]]:
         """Replace the servers' addresses while a packet is between two machines.
 
         The host's firewall sees bridged packets. If a server's address is also in one of the host's
@@ -250,7 +310,8 @@ class Layout:
         of_peers = [address for peer in self._settings["peers"] for address in peer["sources"]]
         in_use = {*self.own, *(route[0] for route in self._routes)}
         to_peers = nft.leaves_through(self._original["interface"])
-        departures, arrivals = {SOURCE: [], DESTINATION: []}, []
+        departures: dict[int, list[bytes]] = {SOURCE: [], DESTINATION: []}
+        arrivals = []
         # All machines have the same list, so they agree on the substitutes.
         for number, address in enumerate(sorted(filter(is_ipv4, {*own, *of_peers})), 1):
             substitute = str(_IN_TRANSIT[number])
@@ -263,7 +324,7 @@ class Layout:
         unchanged = [nft.address_in(DESTINATION, network) + nft.ACCEPT for network in neighbors]
         return [*departures[DESTINATION], *unchanged, *departures[SOURCE]], arrivals
 
-    def _firewall_rules(self, office):
+    def _firewall_rules(self, office: str) -> tuple[list[bytes], list[bytes]]:
         """Show the traffic of Swarm and Consul to the firewall with the servers' addresses.
 
         They use the machines' own addresses, and get these back before they see a packet.
@@ -286,18 +347,22 @@ class Layout:
         return disguises, restorations
 
 
-def _replace(field, old, new):
+def _replace(field: int, old: str, new: str) -> bytes:
     return nft.address_in(field, old) + nft.set_address(field, new)
 
 
-def _rewrite(old, new):
+def _rewrite(old: tuple[str, str], new: tuple[str, str]) -> bytes:
     condition = nft.address_in(SOURCE, old[0]) + nft.address_in(DESTINATION, old[1])
     return condition + nft.set_address(SOURCE, new[0]) + nft.set_address(DESTINATION, new[1])
 
 
-def _family(text):
+def _family(text: str) -> str:
     return "-4" if is_ipv4(text) else "-6"
 
 
-def _contains(outer, inner):
-    return is_ipv4(outer) == is_ipv4(inner) and ip_network(inner).subnet_of(ip_network(outer))
+def _contains(outer: str, inner: str) -> bool:
+    if is_ipv4(outer) != is_ipv4(inner):
+        return False
+    if is_ipv4(inner):
+        return IPv4Network(inner).subnet_of(IPv4Network(outer))
+    return IPv6Network(inner).subnet_of(IPv6Network(outer))

@@ -4,6 +4,8 @@ The socket is in a network namespace of its own. So port 53 stays free for a pla
 and a firewall sees the queries of containers leave the machine, as it does on a server.
 """
 
+from __future__ import annotations
+
 import contextlib
 import ctypes
 import os
@@ -16,6 +18,10 @@ from ipaddress import ip_address
 
 from layout import MARK, NAME_SERVER, NAME_SERVER_LINK
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
 _A, _PTR, _AAAA = 1, 12, 28
 _NO_ERROR, _SERVER_FAILURE, _NO_SUCH_NAME, _REFUSED = 0, 2, 3, 5
 _HEADER = 12
@@ -27,13 +33,13 @@ _CLONE_NEWNET, _SO_MARK = 0x40000000, 36
 _LINK = "address 02:00:a9:fe:35:35"
 
 
-def listen():
+def listen() -> socket.socket:
     """Return the name server's socket. Raises OSError or CalledProcessError."""
 
-    def ip(*commands):
+    def ip(*commands: str) -> None:
         subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
 
-    def in_new_namespace():
+    def in_new_namespace() -> socket.socket:
         if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNET):
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
         on_machine = f"name {NAME_SERVER_LINK} {_LINK} netns {os.getpid()}"
@@ -64,22 +70,27 @@ class NameServer:
         search_domains: returns the domains that resolvers append to a name.
     """
 
-    def __init__(self, names, upstreams, search_domains):
+    def __init__(
+        self,
+        names: dict[str, list[str]],
+        upstreams: Callable[[], list[str]],
+        search_domains: Callable[[], list[str]],
+    ) -> None:
         self._names, self._upstreams, self._search_domains = names, upstreams, search_domains
-        self._pointers = {}
+        self._pointers: dict[str, str] = {}
         for name, addresses in names.items():
             for address in addresses:
                 self._pointers.setdefault(ip_address(address).reverse_pointer, name)
 
-    def serve(self, listener):
-        def respond(query, client):
+    def serve(self, listener: socket.socket) -> None:
+        def respond(query: bytes, client: tuple[str, int]) -> None:
             with contextlib.suppress(OSError, IndexError, struct.error):  # It may be no query.
                 listener.sendto(self.answer(query), client)
 
         while True:
             threading.Thread(target=respond, args=listener.recvfrom(4096), daemon=True).start()
 
-    def answer(self, query):
+    def answer(self, query: bytes) -> bytes:
         name, kind, end = _question(query)
         if query[2] & 0xF8:  # It is an update or a notification.
             return _response(query, end, _REFUSED)
@@ -92,12 +103,12 @@ class NameServer:
         records = [ip.packed for ip in map(ip_address, addresses) if ip.version == version]
         return _response(query, end, _NO_ERROR if addresses else _NO_SUCH_NAME, kind, records)
 
-    def _addresses(self, name):
+    def _addresses(self, name: str) -> list[str] | None:
         suffixes = [f".{domain}" for domain in self._search_domains()]
         candidates = [name, *(name[: -len(suffix)] for suffix in suffixes if name.endswith(suffix))]
         return next((self._names[text] for text in candidates if text in self._names), None)
 
-    def _forwarded(self, query):
+    def _forwarded(self, query: bytes) -> bytes | None:
         for server in self._upstreams():
             family = socket.AF_INET6 if ":" in server else socket.AF_INET
             with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as upstream:
@@ -109,7 +120,7 @@ class NameServer:
         return None
 
 
-def _question(query):
+def _question(query: bytes) -> tuple[str, int, int]:
     """Return the name and the type that a query asks for, and the end of the question."""
     labels, position = [], _HEADER
     while query[position]:
@@ -119,11 +130,13 @@ def _question(query):
     return ".".join(labels), struct.unpack_from("!H", query, position + 1)[0], position + 5
 
 
-def _encoded(name):
+def _encoded(name: str) -> bytes:
     return b"".join(bytes([len(label)]) + label for label in name.encode().split(b".")) + b"\0"
 
 
-def _response(query, end, code, kind=0, records=()):
+def _response(
+    query: bytes, end: int, code: int, kind: int = 0, records: Sequence[bytes] = ()
+) -> bytes:
     flags = 0x8480 | (query[2] & 0x79) << 8 | code
     header = query[:2] + struct.pack("!5H", flags, 1, len(records), 0, 0)
     same_name = 0xC000 | _HEADER

@@ -4,12 +4,19 @@ A rule is the concatenation of its conditions and actions. The numbers are those
 header linux/netfilter/nf_tables.h.
 """
 
+from __future__ import annotations
+
 import contextlib
 import ipaddress
 import os
 import socket
 import struct
-from typing import List, NamedTuple
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, NamedTuple, Union
+
+if TYPE_CHECKING:
+    Value = Union[int, str, bytes, "Fields"]
+    Fields = Mapping[int, Value]
 
 TABLE = "provision_rehearsal"
 
@@ -38,16 +45,16 @@ class Chain(NamedTuple):
     kind: str
     hook: int
     priority: int
-    rules: List[bytes]
+    rules: list[bytes]
 
 
-def _attributes(fields):
+def _attributes(fields: Fields) -> bytes:
     """Encode a mapping of attribute numbers to numbers, texts, bytes and further mappings."""
     return b"".join(_attribute(number, value) for number, value in fields.items())
 
 
-def _attribute(number, value):
-    if isinstance(value, dict):
+def _attribute(number: int, value: Value) -> bytes:
+    if isinstance(value, Mapping):
         number, value = number | _NESTED, _attributes(value)
     elif isinstance(value, int):
         value = struct.pack("!i", value)
@@ -56,73 +63,73 @@ def _attribute(number, value):
     return struct.pack("=HH", 4 + len(value), number) + value + bytes(-len(value) % 4)
 
 
-def _expression(name, fields):
+def _expression(name: str, fields: Fields) -> bytes:
     return _attributes({1: {1: name, 2: fields}})
 
 
-def _packet(header, offset, length):
+def _packet(header: int, offset: int, length: int) -> bytes:
     return _expression("payload", {1: _REGISTER, 2: header, 3: offset, 4: length})
 
 
-def _meta(key):
+def _meta(key: int) -> bytes:
     return _expression("meta", {1: _REGISTER, 2: key})
 
 
-def _constant(value):
+def _constant(value: bytes) -> bytes:
     return _expression("immediate", {1: _REGISTER, 2: {1: value}})
 
 
-def _masked(mask, flipped=b""):
-    fields = {1: _REGISTER, 2: _REGISTER, 3: len(mask), 4: {1: mask}}
+def _masked(mask: bytes, flipped: bytes = b"") -> bytes:
+    fields: Fields = {1: _REGISTER, 2: _REGISTER, 3: len(mask), 4: {1: mask}}
     return _expression("bitwise", {**fields, 5: {1: flipped or bytes(len(mask))}})
 
 
-def _equals(value):
+def _equals(value: bytes) -> bytes:
     return _expression("cmp", {1: _REGISTER, 2: 0, 3: {1: value}})
 
 
-def address_in(field, text):
+def address_in(field: int, text: str) -> bytes:
     """Match packets whose SOURCE or DESTINATION is an address, or is in a network."""
     network = ipaddress.IPv4Network(text)
     mask = _masked(network.netmask.packed) if network.prefixlen < 32 else b""
     return _packet(_IP_HEADER, field, 4) + mask + _equals(network.network_address.packed)
 
 
-def leaves_through(interface):
+def leaves_through(interface: str) -> bytes:
     return _meta(_OUTPUT_INTERFACE) + _equals(interface.encode().ljust(16, b"\0"))
 
 
-def to_udp_port(port):
+def to_udp_port(port: int) -> bytes:
     is_udp = _meta(_PROTOCOL) + _equals(bytes([socket.IPPROTO_UDP]))
     return is_udp + _packet(_TRANSPORT_HEADER, 2, 2) + _equals(struct.pack("!H", port))
 
 
-def has_udp_bit(offset, bit):
+def has_udp_bit(offset: int, bit: int) -> bytes:
     """Match packets with a bit in one byte of their UDP data."""
     return _packet(_TRANSPORT_HEADER, 8 + offset, 1) + _masked(bytes([bit])) + _equals(bytes([bit]))
 
 
-def has_dscp(value):
+def has_dscp(value: int) -> bytes:
     return _packet(_IP_HEADER, 1, 1) + _masked(b"\xfc") + _equals(bytes([value << 2]))
 
 
-def has_mark(bit):
+def has_mark(bit: int) -> bytes:
     return _meta(_MARK) + _masked(struct.pack("=I", bit)) + _equals(struct.pack("=I", bit))
 
 
-def set_mark(bit, is_set):
+def set_mark(bit: int, is_set: bool) -> bytes:
     change = _masked(struct.pack("=i", ~bit), struct.pack("=I", bit if is_set else 0))
     return _meta(_MARK) + change + _expression("meta", {2: _MARK, 3: _REGISTER})
 
 
-def set_address(field, address):
+def set_address(field: int, address: str) -> bytes:
     """Overwrite an address and correct the checksums. Connection tracking does not notice it."""
     place = {5: _REGISTER, 2: _IP_HEADER, 3: field, 4: 4}
     checksums = {6: 1, 7: 10, 8: 1}
     return _constant(socket.inet_aton(address)) + _expression("payload", {**place, **checksums})
 
 
-def translate(field, address):
+def translate(field: int, address: str) -> bytes:
     """Change the SOURCE or the DESTINATION of a connection."""
     fields = {1: 0 if field == SOURCE else 1, 2: int(socket.AF_INET), 3: _REGISTER}
     return _constant(socket.inet_aton(address)) + _expression("nat", fields)
@@ -132,15 +139,15 @@ MASQUERADE = _expression("masq", {})
 ACCEPT = _expression("immediate", {1: _VERDICT_REGISTER, 2: {2: {1: 1}}})
 
 
-def _message(kind, flags=0, fields=None):
+def _message(kind: int, flags: int = 0, fields: Fields | None = None) -> bytes:
     if kind in (_BEGIN, _END):
         body = struct.pack("!BBH", socket.AF_UNSPEC, 0, _SUBSYSTEM)
     else:
-        body = struct.pack("!BBH", socket.AF_INET, 0, 0) + _attributes(fields)
+        body = struct.pack("!BBH", socket.AF_INET, 0, 0) + _attributes(fields or {})
     return struct.pack("=IHHII", 16 + len(body), kind, _REQUEST | flags, 0, 0) + body
 
 
-def _ask(request):
+def _ask(request: bytes) -> bytes:
     """Return the attributes of the kernel's first answer. Raises OSError if it is an error."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as kernel:
         kernel.settimeout(10)
@@ -155,7 +162,7 @@ def _ask(request):
     return answer[_HEADERS:]
 
 
-def load(chains):
+def load(chains: list[Chain]) -> None:
     """Replace the table in one transaction. Raises OSError if the kernel lacks a feature."""
     table = {1: TABLE}
     messages = [
@@ -170,13 +177,13 @@ def load(chains):
             _message(_NEW_CHAIN, _CREATE, {**table, 3: chain.name, 4: hook, 7: chain.kind})
         )
         for rule in chain.rules:
-            fields = {**table, 2: chain.name, 4 | _NESTED: rule}
+            fields: Fields = {**table, 2: chain.name, 4 | _NESTED: rule}
             messages.append(_message(_NEW_RULE, _CREATE | _APPEND, fields))
     messages += [_message(_NEW_TABLE, _CREATE | _ACKNOWLEDGE, table), _message(_END)]
     _ask(b"".join(messages))
 
 
-def identity():
+def identity() -> bytes | None:
     """Return a value that changes when the table is deleted or replaced."""
     try:
         return _ask(_message(_GET_TABLE, 0, {1: TABLE}))

@@ -3,6 +3,8 @@
 The people who run the playbook connect from there, so the firewall has to see the controller there.
 """
 
+from __future__ import annotations
+
 import contextlib
 import glob
 import re
@@ -21,14 +23,14 @@ _FORWARDS = re.compile(r"(?i)-A \S*forward| -o |\boif")
 _OTHER_PROTOCOL = re.compile(r"-p (?!tcp)|\b(udp|icmp)\b|ip6 saddr")
 
 
-def ssh_ports():
+def ssh_ports() -> set[str]:
     """Return the ports in the configuration of sshd."""
     files = ["/etc/ssh/sshd_config", *glob.glob("/etc/ssh/sshd_config.d/*.conf")]
     text = "\n".join(map(downloads.read, files))
     return set(re.findall(r"(?im)^\s*port\s+(\d+)", text)) or {"22"}
 
 
-def firewall_rules():
+def firewall_rules() -> list[str]:
     lines = []
     for command in (["iptables-save", "-t", "filter"], ["nft", "list", "ruleset"]):
         with contextlib.suppress(OSError):
@@ -37,7 +39,9 @@ def firewall_rules():
     return lines
 
 
-def find(rules, ports, main, servers):
+def find(
+    rules: list[str], ports: set[str], main: str, servers: list[str]
+) -> tuple[str, str] | None:
     """Return the office's network and an address in it, or None.
 
     Parameters:
@@ -64,7 +68,7 @@ def find(rules, ports, main, servers):
     return None
 
 
-def entrance(rules, ports, added):
+def entrance(rules: list[str], ports: set[str], added: list[str]) -> str:
     """Return the added interface to which a firewall limits SSH, or "".
 
     Parameters:
@@ -81,6 +85,6 @@ def entrance(rules, ports, added):
     return entrances[0] if entrances else ""
 
 
-def _values(field, value, rule):
+def _values(field: re.Pattern[str], value: str, rule: str) -> list[str]:
     match = field.search(rule)
     return re.findall(value, match.group(1) or match.group(2)) if match else []

@@ -1,5 +1,7 @@
 """Install the stand-ins and units. They are in /usr, where playbooks manage no files."""
 
+from __future__ import annotations
+
 import os
 import re
 import subprocess
@@ -118,7 +120,7 @@ WantedBy=sysinit.target
 }
 
 
-def install():
+def install() -> None:
     """Print "installed" unless the machine had the simulation. This can be interrupted."""
     os.umask(0o022)
     done = machine.NOTES.with_name("installed")
@@ -142,16 +144,16 @@ def install():
     print("installed")
 
 
-def _run(*command):
+def _run(*command: str) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def _write(path, text):
+def _write(path: Path, text: str) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
 
 
-def _divert(name):
+def _divert(name: str) -> None:
     """Put a stand-in in the place of a program. dpkg then unpacks the real one beside it."""
     for place in machine.places(name):
         real = place + machine.DIVERTED
@@ -164,7 +166,7 @@ def _divert(name):
             os.symlink(_stand_in(name, os.path.lexists(real)), place)
 
 
-def _stand_in(name, is_installed):
+def _stand_in(name: str, is_installed: bool) -> str:
     package = machine.PROGRAMS[name].package
     if is_installed or not package:
         return machine.MAIN
@@ -172,7 +174,7 @@ def _stand_in(name, is_installed):
     return f"/usr/share/doc/{package}/../../../..{machine.MAIN}"
 
 
-def _write_units():
+def _write_units() -> None:
     _write(UNITS / SERVICE, _SERVICE)
     _want(UNITS / "sysinit.target.wants", UNITS / SERVICE)
     drop_ins = {
@@ -191,13 +193,13 @@ def _write_units():
         mask.unlink()
 
 
-def _want(folder, unit):
+def _want(folder: Path, unit: Path) -> None:
     folder.mkdir(exist_ok=True)
     if not (folder / unit.name).is_symlink():
         (folder / unit.name).symlink_to(unit)
 
 
-def _add_files_of_servers():
+def _add_files_of_servers() -> None:
     for folder in _FOLDERS_OF_SERVERS:
         os.makedirs(folder, exist_ok=True)
     for path, text in _FILES_OF_SERVERS.items():
@@ -205,7 +207,7 @@ def _add_files_of_servers():
             _write(Path(path), text)
 
 
-def _add_packages_of_ubuntu():
+def _add_packages_of_ubuntu() -> None:
     system = dict(re.findall(r'(?m)^(\w+)="?([^"\n]*)', machine.read("/etc/os-release")))
     if system.get("ID") != "ubuntu":
         return
@@ -218,11 +220,11 @@ def _add_packages_of_ubuntu():
     _run("apt-get", "install", "--yes", "--no-install-recommends", *packages)
 
 
-def _lacks_time_service():
+def _lacks_time_service() -> bool:
     return "time-daemon" not in _run("dpkg-query", "--show", "--showformat=${Provides}\n")
 
 
-def _install_timesyncd():
+def _install_timesyncd() -> None:
     """Install a package with the name of the real one, which would take seconds to download.
 
     As on a server, apt removes it for another time service. An upgrade installs the real one.

@@ -1,5 +1,7 @@
 """Keep a list of loaded kernel modules. Only Docker loads real ones into the host's kernel."""
 
+from __future__ import annotations
+
 import getopt
 import os
 import re
@@ -11,6 +13,10 @@ import machine
 import server_kernel
 import settings
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
 OF_HOST = Path("/lib/modules", os.uname().release)
 CONFIGURATION = (Path("/usr/lib"), Path("/lib"), Path("/run"), Path("/etc"))
 """The folders with modprobe.d and modules-load.d. A file replaces earlier ones of its name."""
@@ -20,7 +26,7 @@ _LONG_OPTIONS = """all dry-run first-time force ignore-install ignore-remove qui
 _ONLY_PRINTS = {"-c", "--showconfig", "--show-config", "-V", "--version", "-h", "--help"}
 
 
-def start():
+def start() -> None:
     _save([])
     machine.cover("/proc/modules", machine.RUN / "modules")
     # Ansible's module needs this list. Where the folder is the host's, it is read-only.
@@ -33,7 +39,7 @@ def start():
             _add(name)
 
 
-def modprobe(program, arguments):
+def modprobe(program: str, arguments: list[str]) -> int:
     if machine.is_called_by_docker():
         return _load_for_docker(arguments)
     if len(arguments) == 1 and arguments[0] in _ONLY_PRINTS:
@@ -51,7 +57,7 @@ def modprobe(program, arguments):
     return 1 if problems else 0
 
 
-def _load_for_docker(arguments):
+def _load_for_docker(arguments: list[str]) -> int:
     status = machine.run_real("modprobe", arguments)
     names = [_normal(word) for word in arguments if not word.startswith("-")]
     present = [name for name in names if status == 0 or _is_in_kernel(name)]
@@ -60,7 +66,7 @@ def _load_for_docker(arguments):
     return 0 if names and present == names else status
 
 
-def _load(name, options):
+def _load(name: str, options: set[str]) -> str | None:
     """Add a module to the list. Return why a server would refuse it, or None."""
     is_dry_run = _is_dry_run(options)
     is_verbose = bool(options & {"-v", "--verbose", "-D", "--show-depends"})
@@ -84,7 +90,7 @@ def _load(name, options):
     return None
 
 
-def _unload(name, options):
+def _unload(name: str, options: set[str]) -> str | None:
     if name not in _loaded():
         if "--first-time" in options:
             return f"FATAL: Module {name} is not in kernel."
@@ -99,7 +105,7 @@ def _unload(name, options):
     return None
 
 
-def insmod(program, arguments):
+def insmod(program: str, arguments: list[str]) -> int:
     files = [word for word in arguments if not word.startswith("-")]
     if not files or not os.path.isfile(files[0]):
         return machine.fail("insmod: ERROR: could not load module: No such file or directory")
@@ -109,7 +115,7 @@ def insmod(program, arguments):
     return 0
 
 
-def rmmod(program, arguments):
+def rmmod(program: str, arguments: list[str]) -> int:
     status = 0
     for name in (_of_file(word) for word in arguments if not word.startswith("-")):
         is_loaded = name in _loaded()
@@ -121,14 +127,14 @@ def rmmod(program, arguments):
     return status
 
 
-def lsmod(program, arguments):
+def lsmod(program: str, arguments: list[str]) -> int:
     print("Module                  Size  Used by")
     for name in _loaded():
         print(f"{name:19} {16384:8}  0")
     return 0
 
 
-def load_configured(program, arguments):
+def load_configured(program: str, arguments: list[str]) -> int:
     """Load the modules of modules-load.d. Like systemd, only warn about those that are missing."""
     for line in _configuration("modules-load.d"):
         problem = _load(_normal(line.split()[0]), set())
@@ -137,57 +143,57 @@ def load_configured(program, arguments):
     return 0
 
 
-def _is_dry_run(options):
+def _is_dry_run(options: set[str]) -> bool:
     return bool(options & {"-n", "--dry-run", "--show", "-D", "--show-depends"})
 
 
-def _not_found(name):
+def _not_found(name: str) -> str:
     return f"FATAL: Module {name} not found in directory {OF_HOST}"
 
 
-def _normal(name):
+def _normal(name: str) -> str:
     name = name.replace("-", "_")
     return server_kernel.ALIASES.get(name, name)
 
 
-def _of_file(path):
+def _of_file(path: str) -> str:
     return _normal(os.path.basename(path).partition(".ko")[0])
 
 
-def _exists(name):
+def _exists(name: str) -> bool:
     if name in server_kernel.MODULES:
         return True
     lists = machine.read(OF_HOST / "modules.dep") + machine.read(OF_HOST / "modules.builtin")
     return f"/{name}.ko" in lists.replace("-", "_")
 
 
-def _is_in_kernel(name):
+def _is_in_kernel(name: str) -> bool:
     return settings.kernel_has(name) or os.path.isdir(f"/sys/module/{name}")
 
 
-def _configuration(folder):
+def _configuration(folder: str) -> list[str]:
     files = {file.name: file for root in CONFIGURATION for file in (root / folder).glob("*.conf")}
     text = "\n".join(machine.read(files[name]) for name in sorted(files))
     return re.findall(r"(?m)^[ \t]*([^#;\s].*)", text)
 
 
-def _install_command(name):
+def _install_command(name: str) -> str | None:
     for words in (line.split(None, 2) for line in _configuration("modprobe.d")):
         if len(words) == 3 and words[0] == "install" and _normal(words[1]) == name:
             return words[2].strip()
     return None
 
 
-def _loaded():
+def _loaded() -> list[str]:
     return [line.split()[0] for line in machine.read(machine.RUN / "modules").splitlines()]
 
 
-def _add(name):
+def _add(name: str) -> None:
     with machine.locked():
         _save(dict.fromkeys([name, *_loaded()]))
         settings.show_module(name)
 
 
-def _save(names):
+def _save(names: Iterable[str]) -> None:
     lines = [f"{name} 16384 0 - Live 0x0000000000000000\n" for name in names]
     machine.overwrite(machine.RUN / "modules", "".join(lines))

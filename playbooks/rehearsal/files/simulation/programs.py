@@ -1,5 +1,7 @@
 """Stand-ins for programs that need a file server, a hardware clock, manual pages, or a boot."""
 
+from __future__ import annotations
+
 import getopt
 import os
 import subprocess
@@ -7,10 +9,14 @@ from datetime import datetime, timezone
 
 import machine
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import NoReturn
+
 _MOUNT_FAILED, _NO_PAGE = 32, 16
 
 
-def mount_share(program, arguments):
+def mount_share(program: str, arguments: list[str]) -> int:
     """Mount an empty folder in memory. The file server may be a production server."""
     pairs, words = getopt.gnu_getopt(arguments, "fhnrsvVwo:t:N:")
     if len(words) != 2:
@@ -26,19 +32,19 @@ def mount_share(program, arguments):
     return 0
 
 
-def chronyd(program, arguments):
+def chronyd(program: str, arguments: list[str]) -> NoReturn:
     """Start chronyd in the mode in which it only tracks the clock's error."""
     os.execv(machine.real(program), [program, "-x", *arguments])
 
 
-def chronyc(program, arguments):
+def chronyc(program: str, arguments: list[str]) -> NoReturn:
     """Replace the step that such a chronyd refuses with another request that only root may send."""
     if arguments[-1:] == ["makestep"]:
         arguments[-1] = "online"
     os.execv(machine.real(program), [program, *arguments])
 
 
-def hwclock(program, arguments):
+def hwclock(program: str, arguments: list[str]) -> int:
     if not machine.is_root():
         return machine.fail("hwclock: Cannot access the Hardware Clock via any known method.")
     changes = {"-w", "--systohc", "-s", "--hctosys", "--set", "--systz", "-a", "--adjust"}
@@ -48,7 +54,7 @@ def hwclock(program, arguments):
     return 0
 
 
-def auditctl(program, arguments):
+def auditctl(program: str, arguments: list[str]) -> int:
     if not machine.is_root():
         return machine.fail("You must be root to run this program.", 4)
     if "-s" in arguments:
@@ -60,7 +66,7 @@ def auditctl(program, arguments):
     return 0
 
 
-def apparmor_parser(program, arguments):
+def apparmor_parser(program: str, arguments: list[str]) -> int:
     """Check profiles without loading them, which would confine the host's programs too."""
     if machine.is_called_by_docker():
         return machine.run_real(program, arguments)
@@ -69,7 +75,7 @@ def apparmor_parser(program, arguments):
     return machine.run_real(program, ["--skip-kernel-load", "--skip-cache", *arguments])
 
 
-def update_grub(program, arguments):
+def update_grub(program: str, arguments: list[str]) -> int:
     """Read the settings as GRUB does, so that a mistake in them fails."""
     if not machine.is_root():
         return machine.fail("grub-mkconfig: You must run this as root")
@@ -80,14 +86,14 @@ def update_grub(program, arguments):
     return subprocess.call(["sh", "-ec", script])
 
 
-def update_initramfs(program, arguments):
+def update_initramfs(program: str, arguments: list[str]) -> int:
     if not machine.is_root():
         return machine.fail("update-initramfs: Permission denied")
     machine.note("boot", program)
     return 0
 
 
-def man(program, arguments):
+def man(program: str, arguments: list[str]) -> int:
     """Confirm a page that dpkg has not unpacked. `systemd-analyze verify` asks for a unit's."""
     is_question = len(arguments) in (1, 2) and not any(word[:1] == "-" for word in arguments)
     if is_question and _has_page(*reversed(arguments)):
@@ -98,7 +104,7 @@ def man(program, arguments):
     return machine.fail(f"No manual entry for {' '.join(arguments)}", _NO_PAGE)
 
 
-def _has_page(name, section=""):
+def _has_page(name: str, section: str = "") -> bool:
     pattern = f"/usr/share/man/man*/{name}.{section}*"
     search = subprocess.run(["dpkg-query", "--search", pattern], capture_output=True, check=False)
     return search.returncode == 0

@@ -1,7 +1,9 @@
 """What the kernel of a Debian or Ubuntu server has, even if the host's kernel does not show it."""
 
+from __future__ import annotations
 
-def _below(folder, **values):
+
+def _below(folder: str, **values: int | str) -> dict[str, str]:
     return {f"{folder}/{name}": str(value) for name, value in values.items()}
 
 

@@ -4,6 +4,8 @@ A setting of the host becomes an ordinary file. Everything else is a link into t
 tree, so it stays live, and belongs to the network namespace of the process that opens it.
 """
 
+from __future__ import annotations
+
 import fcntl
 import os
 import re
@@ -14,6 +16,10 @@ from pathlib import Path
 import machine
 import server_kernel
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
 TREE = Path("/proc/sys")
 # sysctl refuses links that leave /proc/sys, and `sysctl -a` skips this deprecated name.
 HIDDEN = "retrans_time"
@@ -23,7 +29,7 @@ _IN_SYS = ("kernel/mm/transparent_hugepage", "module/nf_conntrack/parameters")
 _NUMBER = re.compile(r"-?(0x[0-9a-fA-F]+|[0-9]+)")
 
 
-def start(boot_id):
+def start(boot_id: str | None) -> None:
     """Mount the tree. Until the last step, the machine keeps the kernel's."""
     if (TREE / KERNEL).exists():
         return
@@ -43,7 +49,7 @@ def start(boot_id):
     machine.detach(tree)
 
 
-def build(tree, boot_id=None):
+def build(tree: Path, boot_id: str | None = None) -> None:
     """Fill a tree that has only the kernel's settings, in the folder KERNEL."""
     kernel = tree / KERNEL
     files = dict(_settings_of_host(kernel))
@@ -70,7 +76,7 @@ def build(tree, boot_id=None):
         (tree / "net/bridge").unlink()
 
 
-def _settings_of_host(kernel):
+def _settings_of_host(kernel: Path) -> Iterator[tuple[str, tuple[str, int]]]:
     """Yield the settings that provision-node-init has made read-only, with value and mode."""
     for folder, children, names in os.walk(kernel):
         if folder == str(kernel) and "net" in children:
@@ -83,23 +89,23 @@ def _settings_of_host(kernel):
                 yield str(path.relative_to(kernel)), (text, mode)
 
 
-def distribution_settings():
+def distribution_settings() -> dict[str, str]:
     """Return the values that the distribution's packages set at each boot."""
     of_procps = machine.read("/var/lib/dpkg/info/procps.list").splitlines()
     files = sorted(Path("/usr/lib/sysctl.d").glob("*.conf"))
-    files += [name for name in of_procps if name.startswith("/etc/sysctl.d/")]
+    files += [Path(name) for name in of_procps if name.startswith("/etc/sysctl.d/")]
     text = "\n".join(map(machine.read, files))
     pairs = re.findall(r"(?m)^-?([\w./-]+)[ \t]*=[ \t]*(.*\S)", text)
     return {key.replace(".", "/"): value for key, value in pairs}
 
 
-def _create(path, text, mode):
+def _create(path: Path, text: str, mode: int) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(os.fsencode(text))
     path.chmod(mode)
 
 
-def _link_the_rest(folder, of_kernel):
+def _link_the_rest(folder: Path, of_kernel: Path) -> None:
     for entry in of_kernel.iterdir():
         path = folder / entry.name
         if not path.exists():
@@ -108,18 +114,18 @@ def _link_the_rest(folder, of_kernel):
             _link_the_rest(path, entry)
 
 
-def _link(path, target):
+def _link(path: Path, target: Path) -> None:
     path.symlink_to(os.path.relpath(target, path.parent))
 
 
-def _refuse_new_files(tree):
+def _refuse_new_files(tree: Path) -> None:
     """Leave no inode free, so that `echo 1 > /proc/sys/TYPO` fails."""
     usage = os.statvfs(tree)
     machine.mount(None, tree, machine.REMOUNT, options=f"nr_inodes={usage.f_files - usage.f_ffree}")
 
 
 @contextmanager
-def _accepting_new_files():
+def _accepting_new_files() -> Iterator[None]:
     machine.mount(None, TREE, machine.REMOUNT, options="nr_inodes=100000")
     try:
         yield
@@ -127,7 +133,7 @@ def _accepting_new_files():
         _refuse_new_files(TREE)
 
 
-def _copy_from_sys(folder):
+def _copy_from_sys(folder: str) -> None:
     original, copy = Path("/sys", folder), machine.RUN / "sys" / folder
     for path in original.rglob("*"):
         if path.is_file() and path.parent.name != "stats":
@@ -137,13 +143,13 @@ def _copy_from_sys(folder):
         machine.cover(original, copy)
 
 
-def kernel_has(module):
+def kernel_has(module: str) -> bool:
     """Return whether the host's kernel shows the settings of a module."""
     known = server_kernel.MODULE_SETTINGS.get(module)
-    return bool(known) and (TREE / KERNEL / known[0]).exists()
+    return known is not None and (TREE / KERNEL / known[0]).exists()
 
 
-def show_module(module):
+def show_module(module: str) -> None:
     """Add the settings of a module: the kernel's if it has them, and otherwise simulated ones."""
     if module not in server_kernel.MODULE_SETTINGS:
         return
@@ -154,7 +160,7 @@ def show_module(module):
         _link(TREE / folder, TREE / (KERNEL if kernel_has(module) else HIDDEN) / folder)
 
 
-def simulated_files():
+def simulated_files() -> Iterator[tuple[Path, str]]:
     """Yield each file that stands for a setting, and the name of the setting."""
     for root in (TREE, machine.RUN / "sys"):
         for folder, children, names in os.walk(root):
@@ -165,13 +171,13 @@ def simulated_files():
                     yield path, _name(path.relative_to(root).parts, root)
 
 
-def _name(parts, root):
+def _name(parts: tuple[str, ...], root: Path) -> str:
     if root == TREE:
         return ".".join(part for part in parts if part != HIDDEN)
     return "/".join(part for part in parts if part not in ("kernel", "mm", "module"))
 
 
-def stored_form(content, previous):
+def stored_form(content: str, previous: str) -> str | None:
     """Return what the kernel would show after a write, or None if it would refuse the value.
 
     Parameters:
@@ -195,7 +201,7 @@ def stored_form(content, previous):
     return written + "\n"
 
 
-def settle(path, previous):
+def settle(path: Path, previous: str) -> tuple[str, bool]:
     """Give a file that was written the kernel's form. Return its text, and whether it was valid.
 
     Raises:

@@ -1,5 +1,7 @@
 """Keep a list of swap files, which /proc/swaps and /proc/meminfo show in place of the host's."""
 
+from __future__ import annotations
+
 import getopt
 import os
 import re
@@ -8,7 +10,10 @@ from collections import namedtuple
 
 import machine
 
-Area = namedtuple("Area", "path kind size used priority")
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
 _HEADER = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 _FAILED, _SWAPOFF_FAILED = 255, 4
@@ -17,7 +22,16 @@ _ONLY_PRINTS = ("-s", "--summary", "--show", "--noheadings", "--raw", "--bytes",
 _HELP = ("-h", "--help", "-V", "--version")
 
 
-def start():
+class Area(namedtuple("Area", "path kind size used priority")):
+    __slots__ = ()
+    path: str
+    kind: str
+    size: str
+    used: str
+    priority: str
+
+
+def start() -> None:
     of_host = machine.RUN / "meminfo-of-host"
     if not of_host.exists():
         of_host.touch()
@@ -29,7 +43,7 @@ def start():
     swapon("swapon", ["--all"])  # In a container, systemd ignores the swap in /etc/fstab.
 
 
-def update_memory():
+def update_memory() -> None:
     total = sum(int(area.size) for area in _areas())
     text = machine.read(machine.RUN / "meminfo-of-host")
     for name, size in (("SwapTotal:", total), ("SwapFree:", total), ("SwapCached:", 0)):
@@ -37,7 +51,7 @@ def update_memory():
     machine.overwrite(machine.RUN / "meminfo", text)
 
 
-def swapon(name, arguments):
+def swapon(name: str, arguments: list[str]) -> int:
     if not arguments or any(word.startswith(_ONLY_PRINTS + _HELP) for word in arguments):
         return machine.run_real(name, arguments)
     arguments = [word for word in arguments if not word.startswith("--discard=")]
@@ -54,7 +68,7 @@ def swapon(name, arguments):
     return _FAILED if problems else 0
 
 
-def _inactive_entries(skip_missing):
+def _inactive_entries(skip_missing: bool) -> Iterator[tuple[str, str | None]]:
     active = {area.path for area in _areas()}
     for entry in machine.fstab():
         is_optional = skip_missing or "nofail" in entry.options
@@ -65,7 +79,7 @@ def _inactive_entries(skip_missing):
             yield entry.source, priorities[-1] if priorities else None
 
 
-def _activate(path, priority):
+def _activate(path: str, priority: str | None) -> str | None:
     """Add a swap file to the list. Return why a server would refuse it, or None."""
     try:
         with open(path, "rb") as file:
@@ -80,13 +94,13 @@ def _activate(path, priority):
     if any(area.path == _listed(path) for area in areas):
         return f"{path}: swapon failed: Device or resource busy"
     pages = int.from_bytes(header[1028:1032], sys.byteorder)
-    priority = priority or min([-1, *(int(area.priority) for area in areas)]) - 1
-    _save([*areas, Area(_listed(path), "file", pages * _PAGE // 1024, 0, priority)])
+    priority = priority or str(min([-1, *(int(area.priority) for area in areas)]) - 1)
+    _save([*areas, Area(_listed(path), "file", str(pages * _PAGE // 1024), "0", priority)])
     machine.note("swap", os.path.realpath(path))
     return None
 
 
-def swapoff(name, arguments):
+def swapoff(name: str, arguments: list[str]) -> int:
     if not arguments or any(word in _HELP for word in arguments):
         return machine.run_real(name, arguments)
     pairs, paths = getopt.gnu_getopt(arguments, "av", ["all", "verbose"])
@@ -104,15 +118,15 @@ def swapoff(name, arguments):
     return status
 
 
-def _listed(path):
+def _listed(path: str) -> str:
     return os.path.realpath(path).replace(" ", "\\040")
 
 
-def _areas():
+def _areas() -> list[Area]:
     return [Area(*line.split()) for line in machine.read(machine.RUN / "swaps").splitlines()[1:]]
 
 
-def _save(areas):
+def _save(areas: Iterable[Area]) -> None:
     lines = ["{:39} {}\t\t{}\t\t{}\t\t{}\n".format(*area) for area in areas]
     machine.overwrite(machine.RUN / "swaps", _HEADER + "".join(lines))
     update_memory()
