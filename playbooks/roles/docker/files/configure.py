@@ -12,6 +12,8 @@ Python 3.7 and only the standard library. A request has these keys:
     follows_bridge  whether the name server 172.17.0.1 stands for the address of Docker's bridge
 """
 
+from __future__ import annotations
+
 import base64
 import fcntl
 import json
@@ -25,6 +27,16 @@ import daemon_json
 import engine_unit
 import node_files
 from node_files import DAEMON_JSON, ORIGINAL, RECORD, ROOT, Failure, digest, read
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+    from daemon_json import Edit, Settings
+    from node_files import Texts
+
+    Json = dict[str, Any]
 
 CERTIFICATES = [daemon_json.TLS[key] for key in ("tlscacert", "tlscert", "tlskey")]
 ENVIRONMENT = "/etc/docker/environment"
@@ -49,7 +61,7 @@ class Node:
         files: the paths of the role's other files.
     """
 
-    def __init__(self, wanted):
+    def __init__(self, wanted: Settings) -> None:
         self.text = read(DAEMON_JSON)
         self.settings = _parse(self.text)
         self.flags = engine_unit.flags()
@@ -61,17 +73,19 @@ class Node:
         is_earlier = not self.record and has_port and (has_authority or (has_tls and has_rotation))
         self.files = self._own_files(is_earlier, has_authority)
         if is_earlier and has_tls:
-            self.edits = daemon_json.earlier_edits(self.text, self.settings, wanted)
+            self.edits = daemon_json.earlier_edits(self.text or "", self.settings, wanted)
         else:
             self.edits = self._recorded_edits()
         if has_tls and CERTIFICATES[0] in self.files:
             paths = [list(edit["path"]) for edit in self.edits]
-            tls = [{"path": [key], "new": value} for key, value in daemon_json.TLS.items()]
+            tls: list[Edit] = [
+                {"path": [key], "new": value} for key, value in daemon_json.TLS.items()
+            ]
             self.edits += [edit for edit in tls if edit["path"] not in paths]
         self.edits = daemon_json.reversible(self.edits)
         self.own = daemon_json.undo(self.settings, self.edits)
 
-    def _own_files(self, is_earlier, has_authority):
+    def _own_files(self, is_earlier: bool, has_authority: bool) -> set[str]:
         recorded = self.record.get("files", {})
         paths = {path for path, digests in recorded.items() if digest(read(path)) in digests}
         paths.update(path for path in recorded if _is_cut_short(path))
@@ -83,7 +97,7 @@ class Node:
             paths.update([ENVIRONMENT_DROP_IN, ENVIRONMENT])
         return {path for path in paths if read(path) is not None}
 
-    def _recorded_edits(self):
+    def _recorded_edits(self) -> list[Edit]:
         # The record is written first, so it also describes the file that was about to be replaced.
         replaced = self.record.get("replaced", {})
         is_interrupted = replaced.get("digest") == digest(self.text)
@@ -92,11 +106,11 @@ class Node:
             return []  # Someone has replaced the whole file.
         return edits
 
-    def is_foreign(self, path):
+    def is_foreign(self, path: str) -> bool:
         return path not in self.files and read(path) is not None
 
     @property
-    def is_edited_since_start(self):
+    def is_edited_since_start(self) -> bool:
         """Return whether Docker runs, and may have read another daemon.json."""
         if not engine_unit.pid():
             return False
@@ -112,7 +126,7 @@ class Update:
         name_server: the address of the bridge, if containers ask dnsmasq there.
     """
 
-    def __init__(self, request):
+    def __init__(self, request: Json) -> None:
         wanted = request["wanted"]
         wanted = json.loads(wanted) if isinstance(wanted, str) else wanted
         self.node = node = Node(wanted)
@@ -136,14 +150,16 @@ class Update:
             texts[DAEMON_JSON] = _dump(self.merged)
         self.texts = _in_safe_order(texts)
 
-    def record(self):
+    def record(self) -> Json:
         paths = self.node.files.union(self.request["files"])
         texts = {path: self.texts.get(path, read(path)) for path in sorted(paths)}
         files = {path: [digest(text)] for path, text in texts.items() if text is not None}
-        return json.loads(json.dumps({"edits": daemon_json.reversible(self.edits), "files": files}))
+        edits = daemon_json.reversible(self.edits)
+        record: Json = json.loads(json.dumps({"edits": edits, "files": files}))
+        return record
 
 
-def check(request):
+def check(request: Json) -> Json:
     """Return the conflicts and the changes. This changes nothing."""
     try:
         update = Update(request)
@@ -163,7 +179,7 @@ def check(request):
     }
 
 
-def write(request):
+def write(request: Json) -> Json:
     """Write the configuration. Docker uses it after the next restart."""
     update = Update(request)
     node, record = update.node, update.record()
@@ -183,7 +199,7 @@ def write(request):
     return {"files": list(update.texts)}
 
 
-def release(request):
+def release(request: Json) -> Json:
     """Remove the role's settings and files, and restart Docker if the request says so."""
     node = Node({})
     own = node.own
@@ -208,7 +224,7 @@ def release(request):
     return {"files": list(texts)}
 
 
-def _replace(texts):
+def _replace(texts: Texts) -> None:
     for path, text in texts.items():
         mode = node_files.mode_of(path) if path == DAEMON_JSON else 0o644
         node_files.write(path, text, 0o600 if path in _PRIVATE else mode)
@@ -216,39 +232,39 @@ def _replace(texts):
         engine_unit.reload_units()
 
 
-def _in_safe_order(texts):
+def _in_safe_order(texts: Texts) -> Texts:
     """Sort files so that Docker can start at any moment, and never has its port without TLS."""
 
-    def stage(path):
+    def stage(path: str) -> tuple[int, str]:
         order = 1 if path == DAEMON_JSON else 2 if path.startswith("/etc/systemd/") else 0
         return (order if texts[path] is not None or order == 1 else 2 - order), path
 
     return {path: texts[path] for path in sorted(texts, key=stage)}
 
 
-def _free_name(node, path):
+def _free_name(node: Node, path: str) -> str:
     """Return another name for a drop-in file if the user has one with that name."""
     other = os.path.dirname(path) + "/provision-" + os.path.basename(path)
     is_taken = path.startswith("/etc/systemd/") and node.is_foreign(path)
     return other if is_taken or other in node.files else path
 
 
-def _is_same(path, text):
+def _is_same(path: str, text: str) -> bool:
     """Return whether a file has this text. A comment is no reason to restart Docker."""
-    return re.sub(r"(?m)^#.*\n", "", read(path)) == re.sub(r"(?m)^#.*\n", "", text)
+    return re.sub(r"(?m)^#.*\n", "", read(path) or "") == re.sub(r"(?m)^#.*\n", "", text)
 
 
-def _is_cut_short(path):
+def _is_cut_short(path: str) -> bool:
     """Return whether a power cut has left too little of a file for it to be anybody's setting."""
     text = read(path)
     return text is not None and ("-----END" if path in CERTIFICATES else "=") not in text
 
 
-def _is_original(node):
+def _is_original(node: Node) -> bool:
     return node.text is not None and node.own == node.settings
 
 
-def _is_authority_of_provision(text):
+def _is_authority_of_provision(text: str) -> bool:
     match = re.search(r"-----\n([\w+/=\n]+)-----", text, re.ASCII)
     try:
         return match is not None and b"provision " in base64.b64decode(match.group(1))
@@ -256,7 +272,7 @@ def _is_authority_of_provision(text):
         return False
 
 
-def _parse(text):
+def _parse(text: str | None) -> Settings:
     try:
         settings = json.loads((text or "").lstrip("\ufeff").strip() or "{}")
     except ValueError as error:
@@ -266,25 +282,29 @@ def _parse(text):
     return settings
 
 
-def _dump(settings):
+def _dump(settings: Settings) -> str:
     return json.dumps(settings, indent=2, sort_keys=True) + "\n"
 
 
-def _lock():
+def _lock() -> None:
     """Wait for the change that a killed command has left running."""
     # Only root can open this folder, so no other user can hold the lock.
     if os.path.isdir(ROOT + node_files.STATE):
         fcntl.flock(os.open(ROOT + node_files.STATE, os.O_RDONLY), fcntl.LOCK_EX)
 
 
-def main(action, request):
-    actions = {"write": write, "release": release, "restart": lambda _: engine_unit.restart()}
+def main(action: str, request: Json) -> None:
+    actions: dict[str, Callable[[Json], Json | None]] = {
+        "write": write,
+        "release": release,
+        "restart": lambda _: engine_unit.restart(),
+    }
     try:
         if action != "check":
             node_files.make_folder(node_files.STATE)
         _lock()
         if action == "check":
-            result = check(request)
+            result: object = check(request)
         else:
             result = engine_unit.detached(lambda: actions[action](request))
     except (Failure, OSError) as error:

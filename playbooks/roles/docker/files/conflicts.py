@@ -3,6 +3,8 @@
 Each function yields sentences that name the setting, its file and the fix.
 """
 
+from __future__ import annotations
+
 import contextlib
 import glob
 import json
@@ -14,11 +16,18 @@ import engine_unit
 import node_files
 from node_files import DAEMON_JSON, ROOT
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from configure import Json, Node
+    from daemon_json import Settings
+
 _LIVE_RESTORE = ("live-restore", "true")
 _KEEP_TLS = "or set docker_tls=false to keep Docker's addresses and certificates as they are"
 
 
-def find(node, merged, request):
+def find(node: Node, merged: Settings, request: Json) -> list[str]:
     """Return all conflicts.
 
     Parameters:
@@ -43,7 +52,7 @@ def find(node, merged, request):
     return list(dict.fromkeys(found))
 
 
-def _flags(node, merged):
+def _flags(node: Node, merged: Settings) -> Iterator[str]:
     for key, value, path in node.flags or ():
         if key == "config-file" and value != DAEMON_JSON:
             yield f"{path} lets Docker read {value}. Move that file to {DAEMON_JSON}."
@@ -54,7 +63,7 @@ def _flags(node, merged):
             )
 
 
-def _swarm(node, merged, request):
+def _swarm(node: Node, merged: Settings, request: Json) -> Iterator[str]:
     paths = [path for key, value, path in node.flags or () if (key, value) == _LIVE_RESTORE]
     if merged.get("live-restore") and "live-restore" not in request["options"]:
         paths.append(DAEMON_JSON)
@@ -62,7 +71,7 @@ def _swarm(node, merged, request):
         yield f"live-restore in {path} excludes swarm mode. Remove it."
 
 
-def _certificates(node, request):
+def _certificates(node: Node, request: Json) -> Iterator[str]:
     own = {key: node.own[key] for key in ("tls", *daemon_json.TLS) if node.own.get(key)}
     places = [path for key, _, path in node.flags or () if key.startswith("tls")]
     if own and any(own.get(key) != request["wanted"].get(key) for key in daemon_json.TLS):
@@ -75,7 +84,7 @@ def _certificates(node, request):
         )
 
 
-def _port_of_cluster(node):
+def _port_of_cluster(node: Node) -> Iterator[str]:
     """Keep an inventory that does not know the node's cluster from closing the TLS port."""
     has_port = any("docker.socket.d" in path for path in node.files)
     if has_port and node_files.read("/var/lib/provision/owner.json"):
@@ -86,7 +95,7 @@ def _port_of_cluster(node):
         )
 
 
-def _addresses(node, merged, port):
+def _addresses(node: Node, merged: Settings, port: int) -> Iterator[str]:
     """Check that Docker serves the socket unit's port, and that no other port gets TLS."""
     if engine_unit.is_installed():
         service = engine_unit.unit_files("docker.service")
@@ -119,7 +128,7 @@ def _addresses(node, merged, port):
         yield f"Port {port} is in use. Stop the program that listens there, or set docker_tls_port."
 
 
-def _metrics(node, merged, request):
+def _metrics(node: Node, merged: Settings, request: Json) -> Iterator[str]:
     old, new = node.settings.get("metrics-addr"), merged.get("metrics-addr")
     if not new or new == old:
         return
@@ -133,14 +142,14 @@ def _metrics(node, merged, request):
         yield f"Port {port} for Docker's metrics is in use. Stop the program that listens there."
 
 
-def _listeners(port):
+def _listeners(port: int) -> set[str]:
     """Return the sockets that listen on a TCP port."""
     tables = "".join(node_files.read("/proc/net/" + name) or "" for name in ("tcp", "tcp6"))
     rows = [line.split() for line in tables.splitlines()]
     return {f"socket:[{r[9]}]" for r in rows if r[1].endswith(f":{port:04X}") and r[3] == "0A"}
 
 
-def _sockets(pid):
+def _sockets(pid: str | int | None) -> set[str]:
     """Return what a process has open."""
     targets = set()
     for name in node_files.names(f"/proc/{pid}/fd"):
@@ -149,13 +158,13 @@ def _sockets(pid):
     return targets
 
 
-def _data_root(node, settings):
+def _data_root(node: Node, settings: Settings) -> str:
     flags = {key: value for key, value, _ in node.flags or ()}
     root = settings.get("data-root") or settings.get("graph") or flags.get("data-root")
     return str(root or "/var/lib/docker")
 
 
-def storage(node, merged):
+def storage(node: Node, merged: Settings) -> Iterator[str]:
     """Check that Docker still sees its data after the restart."""
     old, new = daemon_json.leaves(node.settings), daemon_json.leaves(merged)
     if old == new and not node.is_edited_since_start:
@@ -184,12 +193,12 @@ def storage(node, merged):
             )
 
 
-def _has_data(root):
+def _has_data(root: str) -> bool:
     patterns = ("containers/*", "volumes/*/_data", "swarm/*", "image/*/imagedb/content/*/*")
     return any(glob.glob(f"{glob.escape(ROOT + root)}/{pattern}") for pattern in patterns)
 
 
-def _validation(merged, request):
+def _validation(merged: Settings, request: Json) -> Iterator[str]:
     if request["tls_port"]:  # Newer Engines load the certificates, which may not be written yet.
         merged = {key: value for key, value in merged.items() if key not in daemon_json.TLS}
     if engine_unit.is_installed():

@@ -5,11 +5,28 @@ replaced one of the user, or ``{"path", "item"}`` for an item of a list. An edit
 only while the file still has that value.
 """
 
+from __future__ import annotations
+
 import copy
 import json
 import re
 
-TLS = {
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any, TypedDict  # novermin
+
+    Settings = dict[str, Any]
+    Keys = tuple[str, ...]
+
+    class Edit(TypedDict, total=False):
+        path: Sequence[str]
+        new: object
+        old: object
+        item: object
+
+
+TLS: Settings = {
     "tlsverify": True,
     "tlscacert": "/etc/docker/tls/ca.pem",
     "tlscert": "/etc/docker/tls/cert.pem",
@@ -30,23 +47,24 @@ _ROLE_PATHS = {(key,) for key in [*_ROLE_KEYS.split(), "cluster-advertise"]} | s
 _SECRET = re.compile("token|passw|secret|credential|auth[^o]", re.IGNORECASE)
 
 
-def leaves(settings, prefix=()):
+def leaves(settings: Settings, prefix: Keys = ()) -> dict[Keys, Any]:
     """Return all values by their path. Empty lists and mappings count as not set."""
     values = {}
     for key, value in settings.items():
+        path = (*prefix, key)
         if isinstance(value, dict):
-            values.update(leaves(value, (*prefix, key)))
+            values.update(leaves(value, path))
         elif value != []:
-            values[(*prefix, key)] = value
+            values[path] = value
     return values
 
 
-def reversible(edits):
+def reversible(edits: list[Edit]) -> list[Edit]:
     """Drop the edits that stay, since data would disappear or ports would open without them."""
     return [edit for edit in edits if tuple(edit["path"]) not in [*STORAGE, ("ip",)]]
 
 
-def undo(settings, edits):
+def undo(settings: Settings, edits: list[Edit]) -> Settings:
     """Return the user's part of the settings."""
     settings = copy.deepcopy(settings)
     for edit in edits:
@@ -59,7 +77,9 @@ def undo(settings, edits):
     return settings
 
 
-def merge(own, wanted, options, flags):
+def merge(
+    own: Settings, wanted: Settings, options: Settings, flags: dict[str, str]
+) -> tuple[Settings, list[Edit]]:
     """Return the merged settings, and the edits that lead to them.
 
     Parameters:
@@ -68,7 +88,8 @@ def merge(own, wanted, options, flags):
         options: docker_daemon_options, which replace any value.
         flags: the settings on dockerd's command line.
     """
-    merged, edits, present, forced = copy.deepcopy(own), [], leaves(own), leaves(options)
+    merged, present, forced = copy.deepcopy(own), leaves(own), leaves(options)
+    edits: list[Edit] = []
     driver = options.get("log-driver") or own.get("log-driver") or flags.get("log-driver")
     for path, value in leaves(wanted).items():
         is_set = path in present or path[0] in flags
@@ -83,12 +104,15 @@ def merge(own, wanted, options, flags):
             # Only the first name server that answers is asked for names in Consul.
             _put(merged, path, items + old if path == ("dns",) else old + items)
         elif value != old:
-            edits.append({"path": path, "new": value, **({"old": old} if path in present else {})})
+            replaced: Edit = {"old": old} if path in present else {}
+            edits.append({"path": path, "new": value, **replaced})
             _put(merged, path, value)
     return merged, edits
 
 
-def _gives_way(path, value, is_set, driver, options):
+def _gives_way(
+    path: Keys, value: object, is_set: bool, driver: str | None, options: Settings
+) -> bool:
     """Return whether a setting for logs would replace or contradict the user's choice."""
     if path == ("log-driver",):
         return is_set
@@ -101,13 +125,13 @@ def _gives_way(path, value, is_set, driver, options):
     return has_rotation and value == _ROTATION[path]
 
 
-def _includes(address, wanted):
+def _includes(address: object, wanted: str) -> bool:
     """Return whether a listener on all addresses also serves the wanted one."""
     port = wanted.rpartition(":")[2]
     return address in (":" + port, "0.0.0.0:" + port, "[::]:" + port)
 
 
-def earlier_edits(text, settings, wanted):
+def earlier_edits(text: str, settings: Settings, wanted: Settings) -> list[Edit]:
     """Return the edits in a file that a release without a record wrote.
 
     These releases wrote the whole file with sorted keys. In any other layout, someone has edited
@@ -115,7 +139,7 @@ def earlier_edits(text, settings, wanted):
     """
     wanted_values = leaves(wanted)
     is_untouched = text.strip() == json.dumps(settings, indent=2, sort_keys=True)
-    edits = []
+    edits: list[Edit] = []
     for path, value in leaves(settings).items():
         is_own = is_untouched and (path in _ROLE_PATHS or path in wanted_values)
         wanted_value = wanted_values.get(path, [])
@@ -127,7 +151,7 @@ def earlier_edits(text, settings, wanted):
     return edits
 
 
-def differences(before, after):
+def differences(before: Settings, after: Settings) -> list[list[object]]:
     """Return the name, the old and the new value of each setting that differs, without secrets."""
     old, new = leaves(before), leaves(after)
     return [
@@ -137,17 +161,17 @@ def differences(before, after):
     ]
 
 
-def without_passwords(text):
+def without_passwords(text: str) -> str:
     return re.sub(r"//[^/\s]*@", "//***@", text)
 
 
-def _shown(path, value):
+def _shown(path: Keys, value: object) -> object:
     if value is not None and _SECRET.search(".".join(path)):
         return "***"
     return json.loads(without_passwords(json.dumps(value)))
 
 
-def _put(settings, path, value):
+def _put(settings: Settings, path: Keys, value: object) -> None:
     """Set a value. An empty list removes it, and the mappings that become empty."""
     key = path[0]
     if len(path) > 1:

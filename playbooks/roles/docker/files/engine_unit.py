@@ -1,5 +1,7 @@
 """Read Docker's systemd units, and restart Docker with a rollback."""
 
+from __future__ import annotations
+
 import json
 import os
 import re
@@ -12,6 +14,11 @@ import time
 import daemon_json
 import node_files
 from node_files import Failure
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
 
 START_TIMEOUT = 600
 
@@ -38,7 +45,7 @@ _KEYS = {
 }
 
 
-def unit_files(unit):
+def unit_files(unit: str) -> list[str]:
     """Return the paths of a unit and its drop-in files, in the order in which systemd reads them.
 
     systemctl would not know the files that were added since the last reload.
@@ -54,9 +61,9 @@ def unit_files(unit):
     return main and main + [drop_ins[name] for name in sorted(drop_ins)]
 
 
-def directive(paths, name):
+def directive(paths: list[str], name: str) -> list[tuple[str, str]]:
     """Return the values of a directive, each with its file. An empty one resets the list."""
-    values = []
+    values: list[tuple[str, str]] = []
     for path in paths:
         text = re.sub(r"(?m)^\s*[#;].*\n?", "", node_files.read(path) or "").replace("\\\n", " ")
         for value in re.findall(rf"(?m)^[ \t]*{name}[ \t]*=(.*)$", text):
@@ -64,7 +71,7 @@ def directive(paths, name):
     return values
 
 
-def flags():
+def flags() -> list[tuple[str, str, str]] | None:
     """Return the flags of dockerd as (key in daemon.json, value, file that sets it).
 
     The result is None if the unit does not start dockerd itself.
@@ -82,9 +89,9 @@ def flags():
     words = []
     for line, path in directive(paths, "ExecStart")[-1:]:
         for word in _words(line):
-            name = re.fullmatch(r"\$\{?(\w+)\}?", word)
-            value, source = variables.get(name.group(1), ("", "")) if name else (word, path)
-            words += [(part, source) for part in (_words(value) if name else [value])]
+            variable = re.fullmatch(r"\$\{?(\w+)\}?", word)
+            value, source = variables.get(variable[1], ("", "")) if variable else (word, path)
+            words += [(part, source) for part in (_words(value) if variable else [value])]
     if not words or not words[0][0].endswith("dockerd"):
         return None
     result = []
@@ -97,24 +104,24 @@ def flags():
     return result
 
 
-def _words(line):
+def _words(line: str) -> list[str]:
     try:
         return shlex.split(line)
     except ValueError:  # A quotation mark is missing.
         return line.split()
 
 
-def is_installed():
+def is_installed() -> bool:
     return shutil.which("dockerd") is not None
 
 
-def pid():
+def pid() -> str | None:
     """Return the process ID of the running Engine, or None."""
     text = (node_files.read("/var/run/docker.pid") or "").strip()
     return text if text.isdigit() and node_files.read(f"/proc/{text}/comm") else None
 
 
-def ask(path):
+def ask(path: str) -> Any:
     """Return the Engine's answer, or None. A stopped Engine is not asked, since that starts it."""
     if not pid():
         return None
@@ -129,7 +136,7 @@ def ask(path):
         return None
 
 
-def run(*command, text=None, timeout=START_TIMEOUT):
+def run(*command: str, text: str | None = None, timeout: float = START_TIMEOUT) -> tuple[bool, str]:
     """Run a program, and return whether it succeeded and its output."""
     try:
         process = subprocess.run(
@@ -147,7 +154,7 @@ def run(*command, text=None, timeout=START_TIMEOUT):
     return process.returncode == 0, process.stdout.strip()
 
 
-def reload_units():
+def reload_units() -> None:
     """Let the next start of Docker use the new units, whoever causes it."""
     # systemd also keeps the old files of a unit that is stopped.
     if unit_files("docker.service"):
@@ -156,7 +163,7 @@ def reload_units():
             run("systemctl", "stop", "docker.socket")
 
 
-def restart():
+def restart() -> None:
     """Restart Docker. If it does not start, put the previous files back and raise Failure."""
     log = _restart()
     if log is None:
@@ -171,7 +178,7 @@ def restart():
     raise Failure(f"{outcome}. `journalctl -u docker` says:\n{log}")
 
 
-def _restart():
+def _restart() -> str | None:
     """Return None if Docker has started, or else the reason from the journal."""
     units = _UNITS if unit_files("docker.socket") else _UNITS[1:]
     since = int(time.time())
@@ -192,7 +199,7 @@ def _restart():
     return daemon_json.without_passwords("\n".join("  " + line for line in shown))
 
 
-def detached(function):
+def detached(function: Callable[[], object]) -> object:
     """Call a function in a process that survives the end of this one and of its SSH session."""
     reader, writer = os.pipe()
     child = os.fork()

@@ -1,11 +1,26 @@
 """Read and replace the node's files, and keep what is needed to put them back."""
 
+from __future__ import annotations
+
 import base64
 import contextlib
 import hashlib
 import json
 import os
 import tempfile
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Optional, TypedDict  # novermin
+
+    Texts = dict[str, Optional[str]]
+    """The text of each file by path. None stands for no file."""
+
+    class Saved(TypedDict):
+        content: str | None
+        mode: int
+        digests: list[str]
+
 
 # Tests put a node's files into a folder.
 ROOT = ""
@@ -23,7 +38,7 @@ class Failure(Exception):
     """An error whose message is meant for users."""
 
 
-def read(path):
+def read(path: str) -> str | None:
     """Return the text of a file, or None if it does not exist."""
     try:
         with open(ROOT + path, "rb") as file:
@@ -32,25 +47,25 @@ def read(path):
         return None
 
 
-def names(folder):
+def names(folder: str) -> list[str]:
     """Return the entries of a folder, which may be missing."""
     return sorted(os.listdir(ROOT + folder)) if os.path.isdir(ROOT + folder) else []
 
 
-def mode_of(path, default=0o644):
+def mode_of(path: str, default: int = 420) -> int:
     return os.stat(ROOT + path).st_mode & 0o777 if os.path.exists(ROOT + path) else default
 
 
-def digest(text):
+def digest(text: str | None) -> str:
     return hashlib.sha256(_bytes(text or "")).hexdigest()
 
 
-def make_folder(folder):
+def make_folder(folder: str) -> None:
     os.umask(0o022)
     os.makedirs(ROOT + folder, 0o700 if folder in _PRIVATE_FOLDERS else 0o755, exist_ok=True)
 
 
-def write(path, text, mode=0o600):
+def write(path: str, text: str | None, mode: int = 384) -> None:
     """Replace a file atomically, or remove it if the text is None. A symbolic link stays."""
     folder = os.path.dirname(path)
     if text is None:
@@ -72,7 +87,7 @@ def write(path, text, mode=0o600):
     os.replace(temporary, target)
 
 
-def remember(files):
+def remember(files: Texts) -> None:
     """Save the present state of the files that are about to get new texts.
 
     Until Docker has started, the oldest state stays, because Docker ran with that one.
@@ -87,7 +102,7 @@ def remember(files):
     write(PREVIOUS, json.dumps(previous))
 
 
-def put_back():
+def put_back() -> bool:
     """Restore the files that ``remember`` saved. Return whether there were any."""
     previous = _previous()
     for path, entry in reversed(list(previous.items())):
@@ -98,9 +113,9 @@ def put_back():
     return bool(previous)
 
 
-def _previous():
+def _previous() -> dict[str, Saved]:
     """Return the saved state, unless restoring it would discard a later edit of daemon.json."""
-    previous = json.loads(read(PREVIOUS) or "{}")
+    previous: dict[str, Saved] = json.loads(read(PREVIOUS) or "{}")
     if (
         DAEMON_JSON in previous
         and digest(read(DAEMON_JSON)) not in previous[DAEMON_JSON]["digests"]
@@ -109,5 +124,5 @@ def _previous():
     return previous
 
 
-def _bytes(text):
+def _bytes(text: str) -> bytes:
     return text.encode("utf-8", "surrogateescape")

@@ -18,6 +18,11 @@ import hcl
 import service
 from agent import CONFIG, CONFIG_DIRECTORY, JOIN, UNIT, Agent
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
 _ADOPTED = service.RECORDS / "adopted"
 _PENDING = service.RECORDS / "pending.json"
 """Exists while an adoption is under way, with everything that is needed to undo it."""
@@ -47,7 +52,9 @@ SNAPSHOT_HINT = (
 )
 
 
-def inspect(name: str, address: str, is_server: bool, nodes: list[str], data_dir: str) -> dict:
+def inspect(
+    name: str, address: str, is_server: bool, nodes: list[str], data_dir: str
+) -> dict[str, Any]:
     """Describe the node's Consul. This changes nothing, and returns no secret.
 
     Parameters:
@@ -61,19 +68,20 @@ def inspect(name: str, address: str, is_server: bool, nodes: list[str], data_dir
         ``replaceable`` has the files of others at the paths that the role writes.
     """
     if _PENDING.exists():
-        return json.loads(agent.read(_PENDING))["found"]
+        before_adoption: dict[str, Any] = json.loads(agent.read(_PENDING))["found"]
+        return before_adoption
     found = _describe(agent.find(data_dir))
     if found["origin"] == "foreign":
         found["obstacles"] += _differences(found, name, address, is_server, nodes)
     return found
 
 
-def gossip_key(data_dir: str) -> dict:
+def gossip_key(data_dir: str) -> dict[str, str]:
     """Return the key with which the agent encrypts gossip, or ""."""
     return {"key": next((key for a in agent.find(data_dir) for key in a.gossip_keys), "")}
 
 
-def adopt(files: dict[str, str], data_dir: str) -> dict:
+def adopt(files: dict[str, str], data_dir: str) -> dict[str, str]:
     """Restart a foreign agent with the role's files, or leave it as it was.
 
     Parameters:
@@ -119,7 +127,7 @@ def adopt(files: dict[str, str], data_dir: str) -> dict:
     return {}
 
 
-def _describe(agents: list[Agent]) -> dict:
+def _describe(agents: list[Agent]) -> dict[str, Any]:
     recognizers = {CONFIG: agent.is_own_config, UNIT: agent.is_own_unit}
     replaceable = [
         p for p, is_own in recognizers.items() if p.is_file() and not is_own(agent.read(p))
@@ -166,7 +174,7 @@ def _describe(agents: list[Agent]) -> dict:
     return found
 
 
-def _obstacles(old: Agent):
+def _obstacles(old: Agent) -> Iterator[str]:
     """Yield the properties of an agent that would be lost or broken by an adoption."""
     settings = old.settings
     if old.pid and not old.unit:
@@ -189,7 +197,7 @@ def _obstacles(old: Agent):
     yield from _obstacles_of_program(old)
 
 
-def _obstacles_of_settings(old: Agent):
+def _obstacles_of_settings(old: Agent) -> Iterator[str]:
     settings = old.settings
     datacenter = str(settings.get("datacenter") or "dc1").lower()
     datacenters = {name.rpartition(".")[2] for name in _members(old, "remote")}
@@ -209,7 +217,7 @@ def _obstacles_of_settings(old: Agent):
         yield f"-{name.replace('_', '-')} is on its command line instead of in a file"
 
 
-def _obstacles_of_program(old: Agent):
+def _obstacles_of_program(old: Agent) -> Iterator[str]:
     program, installed = shutil.which(old.program), shutil.which("consul")
     if not installed or not program or not Path(program).samefile(installed):
         yield f"its program {old.program} is not the `consul` in the PATH"
@@ -219,7 +227,9 @@ def _obstacles_of_program(old: Agent):
         yield f"it is older than Consul {'.'.join(map(str, _OLDEST_VERSION))}"
 
 
-def _differences(found: dict, name: str, address: str, is_server: bool, nodes: list[str]):
+def _differences(
+    found: dict[str, Any], name: str, address: str, is_server: bool, nodes: list[str]
+) -> Iterator[str]:
     """Yield how an agent differs from the declared node."""
     own_name, members = found["name"], found["members"]
     if own_name != name:

@@ -12,6 +12,11 @@ from pathlib import Path
 
 import hcl
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
 CONFIG_DIRECTORY = Path("/etc/consul.d")
 CONFIG = CONFIG_DIRECTORY / "consul.hcl"
 JOIN = CONFIG_DIRECTORY / "join.hcl"
@@ -47,12 +52,12 @@ class Agent:
     def __init__(self, argv: list[str], unit: str = "", pid: int = 0, folder: str = "/") -> None:
         self.program, self.unit, self.pid = argv[0], unit, pid
         self.files: dict[Path, str] = {}
-        self.flags: dict = {}
-        self.settings: dict = {}
+        self.flags: dict[str, str | bool] = {}
+        self.settings: dict[str, Any] = {}
         self.unreadable: list[str] = []
         for name, value in _flags(argv[argv.index("agent") + 1 :]):
             if name in ("config-dir", "config-file"):
-                for path in config_files(Path(folder, value)):
+                for path in config_files(Path(folder, str(value))):
                     self._read(path)
             else:
                 self.flags[_SETTINGS_OF_FLAGS.get(name, name.replace("-", "_"))] = value
@@ -71,14 +76,15 @@ class Agent:
         except (OSError, ValueError) as error:
             self.unreadable.append(f"{path} cannot be read: {error}")
 
-    def block(self, *keys: str) -> dict:
+    def block(self, *keys: str) -> dict[str, Any]:
         """Return a nested block of settings; empty if it does not exist."""
         block = self.settings
         for key in keys:
-            block = block.get(key)
-            block = block[0] if isinstance(block, list) and block else block
-            if not isinstance(block, dict):
+            value = block.get(key)
+            value = value[0] if isinstance(value, list) and value else value
+            if not isinstance(value, dict):
                 return {}
+            block = value
         return block
 
     @property
@@ -183,17 +189,23 @@ def digest(text: str) -> str:
     return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest()
 
 
-def run(*argv: str) -> subprocess.CompletedProcess:
+def run(*argv: str) -> subprocess.CompletedProcess[str]:
     """Run a program. ``stdout`` also has its errors."""
-    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-    return subprocess.run(argv, **pipes, encoding="utf-8", errors="replace", check=False)
+    return subprocess.run(
+        argv,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        encoding="utf-8",
+        errors="replace",
+        check=False,
+    )
 
 
 def unit_property(unit: str, name: str) -> str:
     return run("systemctl", "show", "--value", "--property", name, "--", unit).stdout.strip()
 
 
-def _flags(arguments: list[str]):
+def _flags(arguments: list[str]) -> Iterator[tuple[str, str | bool]]:
     """Yield the name and value of each option."""
     remaining = list(arguments)
     while remaining:

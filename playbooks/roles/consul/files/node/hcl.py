@@ -6,6 +6,11 @@ import json
 import re
 from collections import namedtuple
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
 _TOKEN = re.compile(
     r"""(?P<blank>\s+|\#[^\n]*|//[^\n]*|/\*.*?\*/)
     |<<-?(?P<end>\w+)\r?\n(?:[^\n]*\n)*?[ \t]*(?P=end)(?=\r?\n|\Z)
@@ -15,8 +20,15 @@ _TOKEN = re.compile(
     re.DOTALL | re.VERBOSE,
 )
 
-Setting = namedtuple("Setting", ["key", "value", "tokens", "text"])
-Setting.__doc__ = "A setting or block at the top of a file. ``tokens`` omits comments and layout."
+
+class Setting(namedtuple("Setting", ["key", "value", "tokens", "text"])):
+    """A setting or block at the top of a file. ``tokens`` omits comments and layout."""
+
+    __slots__ = ()
+    key: str
+    value: object
+    tokens: list[object]
+    text: str
 
 
 def parse(text: str) -> list[Setting]:
@@ -44,7 +56,7 @@ def without(text: str, keys: frozenset[str]) -> str:
     return "".join(f"{setting}\n" for setting in kept)
 
 
-def merge(settings: dict, key: str, value: object) -> None:
+def merge(settings: dict[str, Any], key: str, value: object) -> None:
     """Add a setting as Consul does: blocks are merged, and a later value wins."""
     if isinstance(value, dict) and isinstance(settings.get(key), dict):
         for inner_key, inner_value in value.items():
@@ -55,7 +67,8 @@ def merge(settings: dict, key: str, value: object) -> None:
 
 class _Parser:
     def __init__(self, text: str) -> None:
-        self.text, self.tokens, self.index = text, [], 0
+        self.text, self.index = text, 0
+        self.tokens: list[re.Match[str]] = []
         position = 0
         while position < len(text):
             match = _TOKEN.match(text, position)
@@ -78,7 +91,7 @@ class _Parser:
         self.index += is_next
         return is_next
 
-    def settings(self):
+    def settings(self) -> Iterator[Setting]:
         while self.index < len(self.tokens):
             first = self.index
             key, value = self.pair()
@@ -94,7 +107,7 @@ class _Parser:
 
     def value(self) -> object:
         if self.skip("{"):
-            block: dict = {}
+            block: dict[str, object] = {}
             while not self.skip("}"):
                 merge(block, *self.pair())
             return block

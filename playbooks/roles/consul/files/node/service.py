@@ -13,6 +13,13 @@ import agent
 import hcl
 from agent import CONFIG, CONFIG_DIRECTORY, JOIN, STARTED, UNIT
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+    from typing import Any, Optional
+
+    Captured = dict[str, Optional[dict[str, Any]]]
+
 RECORDS = Path("/var/lib/provision/consul")
 ORIGINALS = RECORDS / "original"
 
@@ -36,7 +43,7 @@ _START_KEYS = ("bootstrap_expect", "retry_join")
 _START_BLOCK = ["gossip_wan", "{", "gossip_interval", "=", '"100ms"', "}"]
 
 
-def prepare(files: dict[str, str], data_dir: str, check: bool) -> dict:
+def prepare(files: dict[str, str], data_dir: str, check: bool) -> dict[str, str | bool]:
     """Check the files that the role is about to write, and keep a copy of the current ones.
 
     Parameters:
@@ -87,7 +94,7 @@ def validate(new_files: dict[Path, str], data_dir: str) -> str:
     return ""
 
 
-def roll_back(has_failed: bool) -> dict:
+def roll_back(has_failed: bool) -> dict[str, str | bool]:
     """Put back the files that the role has changed since ``prepare``.
 
     Parameters:
@@ -109,14 +116,14 @@ def roll_back(has_failed: bool) -> dict:
     return {"changed": is_restored, "report": f"{outcome} The journal says:\n{lines}".lstrip()}
 
 
-def renew_registrations(data_dir: str, token: str) -> dict:
+def renew_registrations(data_dir: str, token: str) -> dict[str, bool]:
     """Replace earlier registration tokens in the files that the agent reads when it starts."""
     paths = [*Path(data_dir).glob("services/*"), *Path(data_dir).glob("checks/*")]
     is_outdated = {token: False}
     is_changed = False
     for name, file in capture(filter(Path.is_file, paths)).items():
         stored = re.search(r'"Token":"([0-9a-f-]{36})"', (file or {}).get("text", ""))
-        if not stored:
+        if not file or not stored:
             continue
         old_token = stored.group(1)
         if old_token not in is_outdated:
@@ -134,12 +141,13 @@ def describe(token: str) -> str:
     try:
         with closing(HTTPConnection("127.0.0.1", 8500, timeout=30)) as connection:
             connection.request("GET", "/v1/acl/token/self", headers={"X-Consul-Token": token})
-            return json.load(connection.getresponse()).get("Description", "")
+            description: str = json.load(connection.getresponse()).get("Description", "")
+            return description
     except (OSError, HTTPException, ValueError):
         return ""
 
 
-def keep_originals(paths: list[str]) -> dict:
+def keep_originals(paths: list[str]) -> dict[str, bool]:
     """Copy files that the role did not write, before it replaces them."""
     is_changed = False
     for path in map(Path, paths):
@@ -160,9 +168,9 @@ def make_records_folder() -> None:
     RECORDS.mkdir(mode=0o700, exist_ok=True)
 
 
-def capture(paths) -> dict:
+def capture(paths: Iterable[Path]) -> Captured:
     """Return what ``restore`` needs to put files back. A missing file is None."""
-    files: dict = {}
+    files: Captured = {}
     for path in paths:
         files[str(path)] = None
         if path.is_symlink():
@@ -174,7 +182,7 @@ def capture(paths) -> dict:
     return files
 
 
-def restore(files: dict) -> bool:
+def restore(files: Captured) -> bool:
     """Put files back, and return whether any of them had changed."""
     current = capture(map(Path, files))
     changed = {Path(name): file for name, file in files.items() if file != current[name]}
@@ -191,7 +199,7 @@ def restore(files: dict) -> bool:
     return bool(changed)
 
 
-def write(path: Path, text: str, owner=(-1, -1), mode: int = 0o600) -> None:
+def write(path: Path, text: str, owner: Sequence[int] = (-1, -1), mode: int = 384) -> None:
     """Replace a file atomically."""
     path.parent.mkdir(parents=True, exist_ok=True)
     descriptor, temporary = tempfile.mkstemp(dir=str(path.parent), prefix=".")
@@ -236,7 +244,7 @@ def _is_outdated(new_files: dict[Path, str]) -> bool:
         return True
     previous = _previous()
     if previous.get("running") == started and previous["settings"]:
-        return previous["settings"] != _settings(new_files)
+        return bool(previous["settings"] != _settings(new_files))
     return _is_newer(_loaded_files(), started) or _settings({}) != _settings(new_files)
 
 
@@ -252,15 +260,16 @@ def _remember() -> None:
     write(_PREVIOUS, json.dumps(previous))
 
 
-def _previous() -> dict:
-    return json.loads(agent.read(_PREVIOUS) or "{}")
+def _previous() -> dict[str, Any]:
+    previous: dict[str, Any] = json.loads(agent.read(_PREVIOUS) or "{}")
+    return previous
 
 
 def _start_time() -> int:
     return STARTED.stat().st_mtime_ns if STARTED.exists() else 0
 
 
-def _is_newer(paths, time: int) -> bool:
+def _is_newer(paths: Iterable[Path], time: int) -> bool:
     return any(path.exists() and path.lstat().st_ctime_ns > time for path in paths)
 
 
