@@ -110,6 +110,7 @@ lint: $(VENV)/.installed ## Check formatting, types, import layers, security and
 	$(VENV)/bin/ruff format --check .
 	$(VENV)/bin/ruff check .
 	$(VENV)/bin/mypy
+	$(PYTHON) scripts/check-node-programs
 	$(VENV)/bin/lint-imports
 	$(VENV)/bin/bandit --quiet --configfile pyproject.toml --severity-level medium --recursive provision
 	$(PYTHON) scripts/audit-dependencies
@@ -119,6 +120,7 @@ test-fast: $(VENV)/.installed # Run the fastest checks and unit tests
 	$(VENV)/bin/ruff format --check .
 	$(VENV)/bin/ruff check .
 	$(VENV)/bin/mypy
+	$(PYTHON) scripts/check-node-programs
 	$(VENV)/bin/lint-imports
 	$(PYTHON) -m pytest $(FAST_TESTS) --hypothesis-profile fast -n $(WORKERS) -q
 
