@@ -15,12 +15,11 @@ Failed tasks, unreachable hosts and invalid playbooks have the exit codes of ans
 that existing CI jobs keep working.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
+lazy import difflib
 
 from provision.terminal import clean
 
@@ -188,8 +187,6 @@ class MachineError(ProvisionError):
 
 def nearest(word: str, names: Iterable[str]) -> str | None:
     """Return the name that is most similar to ``word``, or None if none is similar."""
-    import difflib
-
     matches = difflib.get_close_matches(word, list(names), n=1, cutoff=0.6)
     return matches[0] if matches else None
 

@@ -1,7 +1,5 @@
 """Tell users how to install optional dependencies into provision's own environment."""
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import os
@@ -9,6 +7,7 @@ import shlex
 import sys
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
+lazy from importlib.metadata import PackageNotFoundError, distribution
 
 DISTRIBUTION = "provision-cluster"
 
@@ -62,9 +61,6 @@ def _requirement(extra: str) -> tuple[str, bool]:
 
     See https://packaging.python.org/en/latest/specifications/direct-url/
     """
-    # Importing this at the top would delay every command by 45 ms.
-    from importlib.metadata import PackageNotFoundError, distribution
-
     requirement = f"{DISTRIBUTION}[{extra}]"
     try:
         origin = json.loads(distribution(DISTRIBUTION).read_text("direct_url.json") or "{}")

@@ -3,16 +3,11 @@
 Small groups are left as they are, so the nodes that differ from the rest stay visible.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from itertools import groupby
-from typing import TypeVar
 
 from provision.notices import Notice
-
-T = TypeVar("T")
 
 FEW = 5
 """Up to this many nodes with the same row or message are shown one by one."""
@@ -61,7 +56,7 @@ def pattern(text: str, node: str) -> str:
     return re.sub(_VARYING, "\0", text)
 
 
-def grouped(
+def grouped[T](
     items: Iterable[T], node_of: Callable[[T], str], key: Callable[[T], Hashable]
 ) -> list[tuple[T, list[str]]]:
     """Reduce each group of equal items of more than FEW nodes to its first item.

@@ -1,7 +1,5 @@
 """Write and read ``HOST:PORT``, where an IPv6 address needs brackets (RFC 3986, section 3.2.2)."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 
 

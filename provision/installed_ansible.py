@@ -4,8 +4,6 @@ The search covers provision's own environment (the extra ``ansible``) and the en
 ``ansible-playbook`` on the PATH.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import re

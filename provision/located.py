@@ -4,8 +4,6 @@ Strings, mappings and sequences are subclasses of ``str``, ``dict`` and ``list``
 ``at``. Other values are those of PyYAML's safe loader.
 """
 
-from __future__ import annotations
-
 import copy
 import functools
 import re

@@ -1,7 +1,5 @@
 """Warnings and notes: the lines of a command that stay visible, and that reach its reports."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

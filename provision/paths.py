@@ -1,7 +1,5 @@
 """Tell a missing file from one that this user may not see."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

@@ -13,8 +13,6 @@ No mode gives a program its own group within this session, because the kernel st
 as soon as it touches the terminal.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import os

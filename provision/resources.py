@@ -1,7 +1,5 @@
 """Find the playbooks, templates and image recipes that are installed with provision."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 _PACKAGE = Path(__file__).parent

@@ -1,7 +1,5 @@
 """Make text safe for terminals and reports."""
 
-from __future__ import annotations
-
 import re
 
 from provision.notices import Notice

@@ -1,7 +1,5 @@
 """Read the files that users write, in the encodings in which editors save them."""
 
-from __future__ import annotations
-
 import json
 import stat
 import threading

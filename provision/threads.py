@@ -1,7 +1,5 @@
 """Run functions in threads, without delaying Ctrl-C."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from types import TracebackType
 

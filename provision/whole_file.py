@@ -1,7 +1,5 @@
 """Write files atomically: a reader sees the old content or the new one, even after a kill."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

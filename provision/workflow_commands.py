@@ -8,8 +8,6 @@ content with these two forms broken up. That covers child programs, plugins and 
 could overtake it, and a killed command would leave it in effect.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import select

@@ -1,7 +1,5 @@
 """A local web server with package repositories."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

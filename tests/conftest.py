@@ -1,7 +1,5 @@
 """Configure all tests."""
 
-from __future__ import annotations
-
 import gc
 import os
 import shutil
@@ -23,6 +21,7 @@ from tests.interruption import RUN
 pytest_plugins = [
     "tests.containment",
     "tests.interruption",
+    "tests.lazy_imports",
     "tests.progress",
     "tests.suites.scheduling",
 ]

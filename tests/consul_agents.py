@@ -1,7 +1,5 @@
 """Two stand-ins for Consul agents on loopback, and tasks that choose between them."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterator

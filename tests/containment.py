@@ -1,7 +1,5 @@
 """Keep tests away from the user's terminal, and end the processes of a test that times out."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal

@@ -1,7 +1,5 @@
 """Shell commands for workloads whose data must survive. Each takes `run`, a shell on one node."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """A real PostgreSQL, and a client that knows which rows it has acknowledged."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading

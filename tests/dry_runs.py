@@ -4,8 +4,6 @@ tests/unit/safeguards/test_dry_runs.py does that on simulated nodes, and
 tests/integration/cluster/every_command/ on real ones.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@
 `make test-fast` uses the profile ``fast``.
 """
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

@@ -5,8 +5,6 @@ still gets its own process, folder, environment and output. Tests of signals, te
 and the main job in tests/integration/ci, start the real program.
 """
 
-from __future__ import annotations
-
 import atexit
 import gc
 import multiprocessing

@@ -6,8 +6,6 @@ and the Engine completes the last request of a killed command.
 PYTEST_DONT_REWRITE, because conftest.py imports this plugin before pytest loads it.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import signal

@@ -1,7 +1,5 @@
 """Generate playbooks that set a keyword at one level, and `omit` it at a level inside."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 

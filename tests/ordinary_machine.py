@@ -11,8 +11,6 @@ has to equal that before `up`. Then a scenario runs on containers. After a failu
 running.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -3,8 +3,6 @@
 The unit is the file, because the tests of a file share a cluster.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from pathlib import Path

@@ -7,8 +7,6 @@ PROVISION_TEST_DOCKER  the URL of Docker's repository or of a mirror, as for doc
 Tests about a particular source or version name it themselves.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Sequence

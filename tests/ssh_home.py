@@ -4,8 +4,6 @@ OpenSSH takes the home folder from the user database, not from ``HOME``. Wrapper
 ``scp`` therefore name the test's configuration file. A later ``-F`` on the command line wins.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

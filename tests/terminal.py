@@ -1,7 +1,5 @@
 """Run a program on a pseudo-terminal that controls its session, as a shell in a window does."""
 
-from __future__ import annotations
-
 import os
 import pty
 import re

@@ -1,7 +1,5 @@
 """Run commands and HTTP requests on a cluster's nodes, through agent sessions."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

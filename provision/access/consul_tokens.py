@@ -1,7 +1,5 @@
 """The ACL tokens of a cluster's Consul. The role consul derives the same tokens from one seed."""
 
-from __future__ import annotations
-
 import hashlib
 import uuid
 from dataclasses import dataclass, field

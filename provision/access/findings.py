@@ -1,7 +1,5 @@
 """Describe what is wrong with a node or a cluster, and how to repair it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Self
 

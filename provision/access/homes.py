@@ -5,8 +5,6 @@ config records the home's name and a token, because labels vanish with a node's 
 token lies beside the data, and tells it from outdated copies and from a new machine's empty disk.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

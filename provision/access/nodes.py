@@ -1,7 +1,5 @@
 """A node, and the commands and HTTP requests that can be sent to it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol

@@ -1,7 +1,5 @@
 """The ports at which the nodes of a cluster reach each other."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from provision.access.nodes import Node

@@ -3,8 +3,6 @@
 Most checks ask for it, and Docker starts three programs for each answer.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Describe what repairs a finding, as a command that people and programs can run."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass
 from typing import Any

@@ -4,18 +4,15 @@
 interpreted in ``provision.cluster.survey``, and the others here.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal, TypeVar, get_args
+from typing import Any, Literal, get_args
 
 from provision.access.nodes import Answer, HttpRequest, HttpResponse, Node, Nodes
 from provision.access.view import ClusterView, NoAnswer
 from provision.agent.cluster.survey import survey
 
-Result = TypeVar("Result")
 Part = Literal[
     "dockerd",
     "consul_agent",
@@ -210,7 +207,7 @@ class NodeState:
         )
 
 
-def read(
+def read[Result](
     view: ClusterView, node: Node, parts: Mapping[str, Any], parse: Callable[[Any], Result]
 ) -> Result:
     """Request parts, each with its settings, and parse the answer. Raises NoAnswer."""

@@ -1,7 +1,5 @@
 """Find a manager, and name the swarm's nodes as the cluster does. ``swarm_reader`` reads them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

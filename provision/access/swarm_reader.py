@@ -5,8 +5,6 @@ is asked for, so a row that lacks a field fails only the code that needs it.
 https://docs.docker.com/reference/api/engine/ describes the rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, cast

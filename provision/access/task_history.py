@@ -1,7 +1,5 @@
 """Tell from a service's tasks whether it was stopped, or keeps crashing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

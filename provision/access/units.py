@@ -3,8 +3,6 @@
 All functions raise NoAnswer.
 """
 
-from __future__ import annotations
-
 from provision.access.view import ClusterView, Node
 
 UNITS = {"docker": ("docker.socket", "docker.service"), "consul": ("consul",)}

@@ -4,8 +4,6 @@ The record is a label of a config that outlasts the stack, as its volumes do.
 docs/reference/formats.md describes it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable, Mapping, Sequence

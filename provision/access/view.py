@@ -1,13 +1,11 @@
 """Ask the nodes of a cluster, and turn their failures into findings."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any
 
 from provision import grouping
 from provision.access.consul_tokens import ConsulTokens
@@ -30,9 +28,6 @@ __all__ = [
     "TIMED_OUT", "UNREACHABLE", "Answer", "ClusterView", "Finding", "HttpRequest", "HttpResponse",
     "NoAnswer", "Node", "Nodes",
 ]  # fmt: skip
-
-Arguments = TypeVarTuple("Arguments")
-Result = TypeVar("Result")
 
 
 @dataclass(frozen=True)
@@ -109,7 +104,7 @@ class ClusterView:
         """
         return json.loads(_output(self.access.probe(node.name, function, arguments), node, action))
 
-    def call(
+    def call[*Arguments, Result](
         self,
         node: Node,
         function: Callable[[*Arguments], Result],
@@ -178,7 +173,7 @@ class ClusterView:
         """
         return _SessionEngine(self, node, action, timeout)
 
-    def ask_each(
+    def ask_each[Result](
         self, nodes: Sequence[Node], ask: Callable[[Node], Result]
     ) -> tuple[dict[Node, Result], list[Finding]]:
         """Call ``ask`` for nodes in parallel. Return the answers in order, and the failures."""

@@ -1,7 +1,5 @@
 """Read the arguments of the API. Each function raises UsageError for a wrong value."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from typing import Any

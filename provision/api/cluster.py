@@ -1,7 +1,5 @@
 """The operations on an existing cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import tempfile
@@ -9,7 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from fabric import Connection, ThreadingGroup
 
 from provision.api import arguments
 from provision.api.commands import run_command
@@ -23,9 +23,7 @@ from provision.errors import Location, UsageError
 from provision.machines.store import ClusterStore
 from provision.notices import Notice, Severity, kept_by
 from provision.report.command_output import CommandOutput
-
-if TYPE_CHECKING:
-    from fabric import Connection, ThreadingGroup
+lazy from provision.api.connections import connection_to
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -170,8 +168,6 @@ class Cluster:
         Raises:
             UsageError: a node or its machine does not exist.
         """
-        from fabric import ThreadingGroup
-
         cluster = self._open()
         if not nodes:
             cluster.require_nodes()
@@ -268,8 +264,6 @@ def _pattern(limit: str) -> str:
 
 
 def _connection(cluster: StoredCluster, node: str | int) -> Connection:
-    from provision.api.connections import connection_to
-
     cluster = cluster.as_machines()
     name = cluster.node(str(node)).name
     if name not in cluster.endpoints:

@@ -4,8 +4,6 @@ Playbooks load plugins and ansible.cfg into their process, and checks run pytest
 affect the calling program, which may be pytest itself.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Connect Fabric to a cluster's nodes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from fabric import Config, Connection

@@ -1,7 +1,5 @@
 """Open existing clusters, and create new ones."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator, Mapping

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from provision.cli import quick_exit
 from provision.errors import EXIT_ABORTED
+lazy from provision.cli import app
 
 GC_THRESHOLDS = (500_000, 20, 20)
 """Garbage collection would take 5 % of the time of a short run, but free little, because imports
@@ -36,7 +37,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     if sys.platform == "win32":
         sys.exit(_ON_WINDOWS)
     try:
-        from provision.cli.app import main as run
+        run = app.main
     except KeyboardInterrupt:  # The user pressed Ctrl-C before the program had started.
         sys.exit(EXIT_ABORTED)
     run(arguments)

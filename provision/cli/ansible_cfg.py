@@ -7,8 +7,6 @@ both.
 https://docs.ansible.com/ansible/latest/reference_appendices/config.html
 """
 
-from __future__ import annotations
-
 import io
 import os
 import re
@@ -16,7 +14,8 @@ import stat
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import configparser
 
 import click
 
@@ -32,10 +31,9 @@ from provision.cli.known_settings import (
     is_known,
 )
 from provision.errors import DataError, Location, UsageError
-
-if TYPE_CHECKING:
-    from provision.runner.fact_cache import FactCache
-
+lazy from provision import located
+lazy from provision.playbook.values import STRATEGIES
+lazy from provision.runner.fact_cache import FactCache, FactFiles, find_plugin_cache
 
 AS_ANSIBLE = "PROVISION_AS_ANSIBLE"
 """The environment variable that turns off the runner's tolerances."""
@@ -140,8 +138,6 @@ class AnsibleSettings:
         """Return a cache in a folder in place of the configured one, or None if that is off."""
         if not self.caches_facts:
             return None
-        from provision.runner.fact_cache import FactFiles
-
         return FactFiles(folder, timeout=self.get("cache_plugin_timeout", _FACTS_TIMEOUT))
 
     @property
@@ -149,8 +145,6 @@ class AnsibleSettings:
         """Return the fact cache, or None if it is off. Raises UsageError if no folder is set."""
         if not self.caches_facts:
             return None
-        from provision.runner.fact_cache import FactFiles, find_plugin_cache
-
         name = self.get("cache_plugin")
         if name.rpartition(".")[2] != "jsonfile":
             return find_plugin_cache(name)
@@ -169,8 +163,6 @@ class AnsibleSettings:
         name = str(self.get("strategy", "linear")).rpartition(".")[2].removeprefix("mitogen_")
         if name == "linear":  # Skip the import below, which would delay connecting to hosts.
             return name
-        from provision.playbook.values import STRATEGIES
-
         if name not in STRATEGIES:
             raise UsageError(
                 f"the strategy '{name}' does not exist", hint=f"use one of: {', '.join(STRATEGIES)}"
@@ -202,7 +194,6 @@ def _configure_duplicate_keys(context: click.Context, reaction: str) -> None:
     """Choose how this command reacts to a duplicate key in YAML: error, warn or ignore."""
     if reaction not in ("warn", "ignore") or context.params.get("strict"):
         return
-    from provision import located
 
     def report(error: DataError) -> None:
         if reaction == "warn":
@@ -281,8 +272,6 @@ def _find_file(environment: Mapping[str, str], trust_folder: bool) -> Path | Non
 
 def _read_file(file: Path) -> dict[tuple[str, str], str]:
     """Return the values of the file by section and key."""
-    import configparser
-
     parser = configparser.ConfigParser(interpolation=None, inline_comment_prefixes=(";",))
     try:
         text = text_files.decode(text_files.read_bytes(file), str(file), escape=True)

@@ -1,7 +1,5 @@
 """Find the inventory and the main playbook of an existing repository, without running anything."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The command line: all commands, and how errors are shown."""
 
-from __future__ import annotations
-
 import errno
 import gc
 import os
@@ -10,6 +8,8 @@ import shutil
 import sys
 from collections.abc import Sequence
 from typing import Any
+lazy import textwrap
+lazy import traceback
 
 import click
 
@@ -238,8 +238,6 @@ def _show_error(message: str, hint: str | None = None, label: str = "error:") ->
 
 def wrap_lines(text: str, width: int) -> str:
     """Wrap lines between words, except inside commands in backticks and indented lines."""
-    import textwrap  # Only errors need it.
-
     lines = []
     for line in text.splitlines():
         if len(line) > width and not line.startswith(" "):
@@ -287,8 +285,6 @@ def _explain_unexpected_error(error: Exception) -> tuple[str, str]:
 
 
 def _show_traceback(error: Exception) -> None:
-    import traceback  # Only -vvv needs this slow import.
-
     click.echo(clean("".join(traceback.format_exception(error))), err=True)
 
 

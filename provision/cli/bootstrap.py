@@ -1,7 +1,5 @@
 """provision bootstrap: form the Consul cluster and the Docker Swarm."""
 
-from __future__ import annotations
-
 import click
 
 from provision.cli.context import common_options, settings
@@ -11,6 +9,8 @@ from provision.cli.operation import gated_with_own_check
 from provision.cli.output import steps
 from provision.cli.shape_options import AUTOLOCK_HELP
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.commands.bootstrap.command import bootstrap
 
 _HEADINGS = {"Common options": ("--check", "--drain-managers", "--extra-vars", "--yes")}
 
@@ -77,9 +77,6 @@ def command(
     The command first tests the cluster's ports between the nodes. If a firewall blocks one, it
     shows how to open that port.
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands.bootstrap.command import bootstrap
-
     project = settings(ctx).project
     switches = {
         key: project.shape.get(key) if value is None else value for key, value in declared.items()

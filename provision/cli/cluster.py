@@ -1,11 +1,8 @@
 """provision cluster: share a cluster with other people and CI jobs."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -26,9 +23,15 @@ from provision.cli.vault_passwords import password_from
 from provision.errors import DataError, Location, UsageError
 from provision.notices import Notice
 from provision.terminal import quantity
-
-if TYPE_CHECKING:
-    from provision.cluster.commands.sharing.access import AccessChange
+lazy from provision.cli.shape_options import declared_servers, pairs
+lazy from provision.cluster.commands.sharing import ssh_keys
+lazy from provision.cluster.commands.sharing.access import AccessChange, grant, revoke
+lazy from provision.cluster.commands.sharing.exporting import export
+lazy from provision.cluster.commands.sharing.importing import announce, import_cluster
+lazy from provision.cluster.commands.sharing.reclaim import reclaim
+lazy from provision.cluster.credentials.grants import Grants
+lazy from provision.cluster.servers import read_servers
+lazy from provision.machines.store import ClusterStore
 
 _MAX_SIZE = 64 << 20
 PASSPHRASE_VARIABLE = "PROVISION_PASSPHRASE"
@@ -79,8 +82,6 @@ def export_(
 
     Use - as FILE to write to standard output.
     """
-    from provision.cluster.commands.sharing.exporting import export
-
     if file != "-" and Path(file).exists() and not force:
         raise UsageError(f"{file} already exists", hint="use --force to overwrite it")
     passphrase = _passphrase(passphrase_file, confirm=True)
@@ -125,8 +126,6 @@ def import_(
 
     Import a newer FILE to update the cluster. Use - as FILE to read from standard input.
     """
-    from provision.cluster.commands.sharing.importing import announce, import_cluster
-
     options = settings(ctx)
     text = _read_export(file)
     try:
@@ -224,11 +223,6 @@ def reclaim_(
     one node at a time. Other workspaces, exports and grants lose their access. Settings that are
     not in provision.yaml return to their defaults.
     """
-    from provision.cli.shape_options import declared_servers, pairs
-    from provision.cluster.commands.sharing.reclaim import reclaim
-    from provision.cluster.servers import read_servers
-    from provision.machines.store import ClusterStore
-
     project = settings(ctx).project
     settings(ctx).passwords.is_adopting = True
     variables = cluster_extra_vars(extra_vars)  # Logins to the servers use them, too.
@@ -274,9 +268,6 @@ def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
     NAME gets an SSH key and a client certificate of their own, which `provision cluster revoke`
     revokes. Run this command again to renew the certificate or to replace the SSH key.
     """
-    from provision.cluster.commands.sharing import ssh_keys
-    from provision.cluster.commands.sharing.access import grant
-
     keys = ssh_keys.read_public_keys(ssh_key) if ssh_key else ()
     with open_output(ctx) as output:
         result = grant(
@@ -320,9 +311,6 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool) -> int:
     Consul's tokens, certificates and gossip key, and the swarm's unlock key are replaced too, so
     everybody else who has access needs a new export. Use --no-rotate if NAME never used the access.
     """
-    from provision.cluster.commands.sharing.access import revoke
-    from provision.cluster.credentials.grants import Grants
-
     with open_output(ctx) as output:
         result = revoke(
             settings(ctx).workspace,
@@ -363,9 +351,6 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool) -> int:
 @click.pass_context
 def grants_(ctx: click.Context, /, as_json: bool = False) -> None:
     """List who has access to the cluster."""
-    from provision.cluster.commands.sharing import ssh_keys
-    from provision.cluster.credentials.grants import Grants
-
     cluster = open_cluster(ctx)
     grants = Grants(cluster.store).all()
     if as_json:

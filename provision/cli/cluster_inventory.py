@@ -1,13 +1,11 @@
 """Give the playbooks that users run on a cluster the same inventory as provision's own."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -17,17 +15,32 @@ from provision.cli.isolation import fetched_files, isolation_of, stands_in_for_h
 from provision.cluster.inventories import passwords, vaults
 from provision.errors import DataError, ProvisionError, UsageError
 from provision.terminal import clean
-
-if TYPE_CHECKING:
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.model.declaration import Declaration
-    from provision.inventory import Inventory
-    from provision.inventory.rehearsal import Rehearsal
-    from provision.playbook.model import Play, Playbook
-    from provision.runner.events import RunFinished, Subscriber
-    from provision.runner.files.fetched import FetchedFiles
-    from provision.runner.options import RunOptions
-
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.inventories import (
+    description,
+    merged,
+    overlay,
+    roles,
+    source,
+    unchanged,
+)
+lazy from provision.cluster.inventories.whole import add_other_hosts
+lazy from provision.cluster.model.declaration import Declaration
+lazy from provision.cluster.project.project_file import is_same_inventory, read_project_file
+lazy from provision.cluster.rehearsal import controller
+lazy from provision.cluster.rehearsal.differences import reasons
+lazy from provision.cluster.rehearsal.logins_watch import watching
+lazy from provision.inventory import Inventory, load_inventory
+lazy from provision.inventory.rehearsal import Rehearsal
+lazy from provision.machines import places
+lazy from provision.machines.store import ClusterStore
+lazy from provision.playbook.model import Play, Playbook, walk
+lazy from provision.report.record import Recorder
+lazy from provision.resources import shipped_collection
+lazy from provision.runner.events import RunFinished, Subscriber
+lazy from provision.runner.files.fetched import FetchedFiles
+lazy from provision.runner.options import RunOptions
+lazy from provision.runner.task.consul_token import MODULES
 
 _NAMED_HOSTS = 20
 
@@ -62,8 +75,6 @@ def load_completed(
         inventory = load(sources)
         add_users_inventories(inventory, whole)
         return inventory
-    from provision.cluster.inventories import description, source, unchanged
-
     source.require_rehearsed(cluster.store, cluster.declaration)
     path = cluster.declaration.rehearsed_inventory
     given = passwords.current()
@@ -78,13 +89,9 @@ def load_completed(
 
 def _rehearsal_at(source: str) -> Cluster | None:
     """Return the rehearsal whose inventory file this is."""
-    from provision.machines import places
-
     path = Path(os.path.realpath(source))
     if path.name != places.INVENTORY or not path.with_name("state.json").is_file():
         return None
-    from provision.cluster.cluster import Cluster
-
     workspace, name = path.parents[2], path.parent.name
     if places.cluster_folder(workspace, name) != path.parent:
         return None
@@ -104,11 +111,9 @@ def add_users_inventories(inventory: Inventory, whole: WholeInventory | None = N
     Raises:
         ProvisionError: one of them is lost, is not valid, or cannot be decrypted.
     """
-    from provision.machines import places
-
     if len(inventory.sources) > 1:  # The user has chosen the other hosts with -i.
         whole = None
-    for path in (Path(os.path.realpath(source)) for source in inventory.sources):
+    for path in (Path(os.path.realpath(text)) for text in inventory.sources):
         if path.name == places.INVENTORY and path.with_name("state.json").is_file():
             workspace, name = path.parents[2], path.parent.name
             if places.cluster_folder(workspace, name) == path.parent:
@@ -118,8 +123,6 @@ def add_users_inventories(inventory: Inventory, whole: WholeInventory | None = N
 def _complete(
     inventory: Inventory, workspace: Path, name: str, whole: WholeInventory | None
 ) -> None:
-    from provision.cluster.cluster import Cluster
-
     try:
         cluster = Cluster.open_for_playbooks(workspace, name)
     except DataError:  # Playbooks may be the way to look at a cluster with a damaged state.
@@ -140,9 +143,6 @@ def _complete(
 def _merge(
     inventory: Inventory, cluster: Cluster, declaration: Declaration, whole: WholeInventory | None
 ) -> None:
-    from provision.cluster.inventories import merged, roles
-    from provision.cluster.inventories.whole import add_other_hosts
-    from provision.inventory import load_inventory
 
     sources = merged.read_all(cluster.store, declaration)
     if whole is None or not sources or declaration.inventory_machines:
@@ -204,9 +204,6 @@ def _some_of(hosts: Sequence[str]) -> str:
 
 def _with_projects_inventories(cluster: Cluster) -> Declaration:
     """Give an imported cluster the inventories that this folder's provision.yaml names for it."""
-    from provision.cluster.inventories import source
-    from provision.cluster.project.project_file import read_project_file
-
     file, declaration = read_project_file(Path.cwd()), cluster.declaration
     if (file.name or DEFAULT_CLUSTER) != cluster.name:
         return declaration
@@ -250,8 +247,6 @@ def rehearsed_inventory(options: Settings, sources: Sequence[str]) -> str | None
         return vaults.rehearsed_inventory(cluster.store) if cluster else None
     if not is_rehearsal(options):
         return None
-    from provision.machines.store import ClusterStore
-
     return vaults.rehearsed_inventory(ClusterStore(options.workspace, options.cluster))
 
 
@@ -260,8 +255,6 @@ def guarded(inventory: Inventory, playbooks: Sequence[Playbook]) -> AbstractCont
     isolation = isolation_of(inventory) if inventory.confined_to is not None else None
     if isolation is None:
         return nullcontext()
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.rehearsal import controller
 
     folder = isolation.folder
     cluster = Cluster.open_for_playbooks(folder.parents[1], folder.name)
@@ -272,9 +265,6 @@ def guarded(inventory: Inventory, playbooks: Sequence[Playbook]) -> AbstractCont
 @contextmanager
 def rehearsal_hints(rehearsal: Rehearsal) -> Iterator[Subscriber]:
     """Yield a subscriber for a run, and then name the failures that the rehearsal has caused."""
-    from provision.cluster.rehearsal.differences import reasons
-    from provision.report.record import Recorder
-
     recorder = Recorder()
     yield recorder
     for reason in reasons(rehearsal, recorder):
@@ -285,9 +275,6 @@ def rehearsal_logins(
     rehearsal: Rehearsal, playbooks: Sequence[Path], options: RunOptions
 ) -> AbstractContextManager[object]:
     """Return a context for a run that adds its first logins, and follows sshd afterwards."""
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.rehearsal.logins_watch import watching
-
     cluster = Cluster.open_for_playbooks(rehearsal.folder.parents[1], rehearsal.folder.name)
     return watching(cluster, rehearsal, playbooks, options)
 
@@ -344,8 +331,6 @@ def add_clusters_settings(
     if inventory.rehearsal and uses_roles:
         _add_rehearsals_settings(inventory, inventory.rehearsal)
     elif cluster := _following_cluster(options, inventory.sources):
-        from provision.cluster.inventories import overlay
-
         given = passwords.current()
         given.vault = given.vault or inventory.vault
         if cluster.store.imported.exists():
@@ -362,8 +347,6 @@ def add_clusters_settings(
 
 
 def _add_rehearsals_settings(inventory: Inventory, rehearsal: Rehearsal) -> None:
-    from provision.cluster.inventories import overlay
-    from provision.machines import places
 
     cluster = _rehearsal_at(str(rehearsal.folder / places.INVENTORY))
     if cluster and cluster.nodes:
@@ -371,15 +354,11 @@ def _add_rehearsals_settings(inventory: Inventory, rehearsal: Rehearsal) -> None
 
 
 def _uses_consul(play: Play) -> bool:
-    from provision.playbook.model import walk
-    from provision.runner.task.consul_token import MODULES
 
     return any(task.action in MODULES for section in play.sections for task in walk(section))
 
 
 def _uses_shipped_role(play: Play) -> bool:
-    from provision.playbook.model import walk
-    from provision.resources import shipped_collection
 
     folder = shipped_collection().resolve()
     paths = [play.file, *(role.path for role in play.roles)]
@@ -392,9 +371,6 @@ def _uses_shipped_role(play: Play) -> bool:
 
 def _following_cluster(options: Settings, sources: Sequence[str]) -> Cluster | None:
     """Return the selected cluster if its servers are the hosts of one of these inventories."""
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.project.project_file import is_same_inventory
-
     try:
         cluster = Cluster.open_for_playbooks(options.workspace, options.cluster)
         followed = [node.inventory for node in cluster.declaration.nodes if node.inventory]
@@ -414,8 +390,6 @@ def _stored_nodes(options: Settings) -> list[dict[str, Any]]:
 
 
 def _stored_declaration(options: Settings) -> Mapping[str, Any]:
-    from provision.machines.store import ClusterStore
-
     try:
         state = ClusterStore(options.workspace, options.cluster).read()
     except ProvisionError:  # A playbook with an inventory of its own needs no cluster.

@@ -1,7 +1,5 @@
 """Read the passwords of a cluster's command from options, ansible.cfg and the environment."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading
@@ -14,12 +12,13 @@ import click
 
 from provision.cluster.inventories.passwords import Passwords
 from provision.errors import UsageError
+lazy from provision.cli.ansible_cfg import AnsibleSettings, read_settings
+lazy from provision.cli.vault_passwords import configured_vault, password_from, vault_from
+lazy from provision.inventory.vault import LazyVault, Vault
+lazy from provision.runner.options import RunOptions
 
 if TYPE_CHECKING:
-    from provision.cli.ansible_cfg import AnsibleSettings
     from provision.inventory import Inventory
-    from provision.inventory.vault import Vault
-    from provision.runner.options import RunOptions
 
 
 @dataclass(eq=False, repr=False)
@@ -46,9 +45,6 @@ class CommandPasswords(Passwords):
 
     def take(self, option: str, value: Any) -> None:
         """Read or ask for the password of an option, before the command shows its progress."""
-        from provision.cli.vault_passwords import password_from, vault_from
-        from provision.inventory.vault import Vault
-
         if option == "become_password_file":
             self.become_password = password_from(value, "become")
         elif option == "connection_password_file":
@@ -81,8 +77,6 @@ class CommandPasswords(Passwords):
         )
 
     def for_vault(self, inventory: str) -> Vault | None:
-        from provision.cli.vault_passwords import configured_vault
-        from provision.inventory.vault import LazyVault
 
         def read() -> Vault | None:
             return configured_vault(self._configured(inventory))
@@ -90,8 +84,6 @@ class CommandPasswords(Passwords):
         return self.vault or LazyVault(lambda: self._once("vault", inventory, read))
 
     def connection_defaults(self, inventory: str) -> RunOptions:
-        from provision.runner.options import RunOptions
-
         configured = self._configured(inventory)
         transport = configured.get("transport")
         return RunOptions(
@@ -111,8 +103,6 @@ class CommandPasswords(Passwords):
         }
 
     def _configured_password(self, inventory: str, kind: str, flag: str) -> str | None:
-        from provision.cli.vault_passwords import password_from
-
         def read() -> str | None:
             configured = self._configured(inventory)
             if file := configured.get(f"{kind}_password_file"):
@@ -124,8 +114,6 @@ class CommandPasswords(Passwords):
         return password
 
     def _configured(self, inventory: str) -> AnsibleSettings:
-        from provision.cli.ansible_cfg import read_settings
-
         is_trusted = self._is_trusted(inventory)
         configured: AnsibleSettings = self._once(
             "settings",

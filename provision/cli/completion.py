@@ -1,8 +1,7 @@
 """provision completion: print the code that lets a shell complete commands and names."""
 
-from __future__ import annotations
-
 import click
+lazy from click.shell_completion import get_completion_class
 
 from provision.cli.context import common_options
 
@@ -22,8 +21,6 @@ def command(ctx: click.Context, /, shell: str) -> None:
       eval "$(provision completion zsh)"
       provision completion fish | source
     """
-    from click.shell_completion import get_completion_class
-
     completion = get_completion_class(shell)
     assert completion is not None
     root = ctx.find_root().command

@@ -1,20 +1,15 @@
 """Connection options of `provision play`, with the names that ansible-playbook uses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import click
 
 from provision.cli.password_options import without_duplicates
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.transport.dask.scheduler import Scheduler
-    from provision.transport.dask.sessions import DaskSessions
-
-F = TypeVar("F", bound=Callable[..., Any])
+lazy from provision.cli.vault_passwords import password_from
+lazy from provision.transport.dask.scheduler import Scheduler, dask_sessions
+lazy from provision.transport.dask.sessions import DaskSessions
 
 _CONNECTION = (
     click.option("-u", "--user", metavar="USER", help="User to log in as."),
@@ -82,14 +77,14 @@ _SSH_ARGUMENTS = {
 }
 
 
-def connection_options(function: F) -> F:
+def connection_options[F: Callable[..., Any]](function: F) -> F:
     """Add the connection options. ``passwords`` and ``ssh_arguments`` read some of them."""
     for option in reversed(_CONNECTION):
         function = option(function)
     return without_duplicates(function)
 
 
-def scheduler_options(function: F) -> F:
+def scheduler_options[F: Callable[..., Any]](function: F) -> F:
     """Add the options of a Dask cluster; ``scheduler_from`` reads them."""
     for option in reversed(_SCHEDULER):
         function = option(function)
@@ -104,8 +99,6 @@ def passwords(options: Mapping[str, Any]) -> dict[str, str]:
     Raises:
         UsageError: a file cannot be read, a script fails, or a password is empty.
     """
-    from provision.cli.vault_passwords import password_from
-
     result: dict[str, str] = {}
     if options["connection_password_file"]:
         result["password"] = password_from(options["connection_password_file"], "connection")
@@ -142,8 +135,6 @@ def scheduler_from(
                 "--scheduler-ca, --scheduler-cert, and --scheduler-key need --scheduler"
             )
         return None
-    from provision.transport.dask.scheduler import Scheduler
-
     return Scheduler(address, ca, cert, key)
 
 
@@ -153,6 +144,4 @@ def remote_sessions(scheduler: Scheduler) -> DaskSessions:
     Raises:
         UsageError: the Dask cluster cannot be used.
     """
-    from provision.transport.dask.scheduler import dask_sessions
-
     return dask_sessions(scheduler)

@@ -1,7 +1,5 @@
 """Write the output of commands and playbooks to this terminal."""
 
-from __future__ import annotations
-
 import datetime as dt
 import getpass
 import io
@@ -9,17 +7,20 @@ import os
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, BinaryIO, TextIO
+from typing import Any, BinaryIO, TextIO
 
 import click
 
 from provision.cli.context import Settings, settings
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cli.ansible_cfg import AnsibleSettings
-    from provision.report.command_output import CommandOutput
-    from provision.runner.events import Event, Subscriber
+lazy from provision.cli.ansible_cfg import AnsibleSettings
+lazy from provision.report.callback_plugins import find_callbacks
+lazy from provision.report.command_output import CommandOutput, command_output
+lazy from provision.report.console import make_console
+lazy from provision.report.json_reports import JsonDocument
+lazy from provision.report.narration import Display
+lazy from provision.runner.events import Event, Subscriber
+lazy from provision.templating.plugins import PLUGINS
 
 _FORMATS = ("json", "yaml")
 _OWN_CALLBACKS = ("default", "json", "yaml")
@@ -28,8 +29,6 @@ _OWN_CALLBACKS = ("default", "json", "yaml")
 @contextmanager
 def open_output(ctx: click.Context) -> Iterator[CommandOutput]:
     """Show the phases of a command and the playbooks that it runs, until the block ends."""
-    from provision.report.command_output import command_output
-
     common = settings(ctx)
     with _uncaptured(sys.stdout) as stream, _uncaptured(sys.stderr) as errors:
         output = command_output(
@@ -72,8 +71,6 @@ def configured_console(
     Raises:
         UsageError: a setting is not valid, or the log file cannot be written.
     """
-    from provision.templating.plugins import PLUGINS
-
     with _console(common, configured) as console:
         stdout = configured.get("stdout_callback", "default")
         stdout = "" if stdout.rpartition(".")[2] in _OWN_CALLBACKS else stdout
@@ -81,20 +78,14 @@ def configured_console(
         if not (stdout or enabled or PLUGINS.folders("callback")):
             yield console
             return
-        from provision.report.callback_plugins import find_callbacks
-
         yield find_callbacks(console, enabled, stdout, arguments) or console
 
 
 @contextmanager
 def _console(common: Settings, configured: AnsibleSettings) -> Iterator[Subscriber]:
-    from provision.report.console import make_console
-    from provision.report.narration import Display
 
     callback = configured.get("stdout_callback", "default").rpartition(".")[2]
     if callback == "json":
-        from provision.report.json_reports import JsonDocument
-
         custom_stats = configured.get("show_custom_stats", False)
         yield JsonDocument(
             sys.stdout,

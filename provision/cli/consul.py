@@ -1,11 +1,8 @@
 """provision consul: run consul, and back up, secure, and upgrade the cluster's Consul."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -16,9 +13,16 @@ from provision.cli.operation import consent, gated, open_cluster, open_target
 from provision.cli.output import table
 from provision.cli.repository import file_password_option, vault_to_read, vault_to_write
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.cluster import Cluster
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.commands import consul
+lazy from provision.cluster.commands.machine import shell_env
+lazy from provision.cluster.connections import tunnels
+lazy from provision.cluster.consul import access
+lazy from provision.cluster.consul.access import run_consul, tunnel
+lazy from provision.cluster.consul.backup import save
+lazy from provision.cluster.credentials.consul_tls import issue_for_inventory
+lazy from provision.cluster.swarm.backup import require_replaceable
+lazy from provision.machines.driver import CONSUL_PORT
 
 SHELLS = click.Choice(["bash", "zsh", "sh", "fish", "powershell", "cmd"])
 
@@ -32,8 +36,6 @@ close_option = click.option(
 
 def close_tunnels(clusters: Sequence[Cluster], node: str | None, port: int) -> None:
     """Close background tunnels. Report on stderr, because a shell evaluates the output."""
-    from provision.cluster.connections import tunnels
-
     closed = [name for cluster in clusters for name in tunnels.close(cluster.store, node, port)]
     lines = [f"closed the tunnel to {name}" for name in closed]
     click.echo("\n".join(lines) or "no tunnel is open", err=True)
@@ -87,8 +89,6 @@ def command(node: str | None, management: bool) -> None:
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @click.pass_context
 def run(ctx: click.Context, /, arguments: tuple[str, ...]) -> int:
-    from provision.cluster.consul.access import run_consul
-
     assert ctx.parent is not None
     stdin = None if sys.stdin.isatty() else sys.stdin.buffer
     return run_consul(open_cluster(ctx), arguments, **ctx.parent.params, stdin=stdin)
@@ -124,10 +124,6 @@ def env(
       eval "$(provision consul env)"
       consul members
     """
-    from provision.cluster.commands.machine import shell_env
-    from provision.cluster.consul import access
-    from provision.machines.driver import CONSUL_PORT
-
     if close:
         cluster = open_cluster(ctx)
         close_tunnels([cluster], cluster.node(node).name if node else None, CONSUL_PORT)
@@ -161,9 +157,6 @@ def ui(ctx: click.Context, /, node: str | None, port: int | None, management: bo
 
     NODE is a node's name or number, by default the first Consul server.
     """
-    from provision.cluster.consul import access
-    from provision.cluster.consul.access import tunnel
-
     cluster = open_cluster(ctx)
     cluster.require_consul()
     with tunnel(cluster, node, port, access.HTTP_PORT) as (local, client):
@@ -186,9 +179,6 @@ def backup(ctx: click.Context, /, file: Path, password_file: str | None) -> None
     The snapshot contains the key/value store, the catalog, ACLs, and sessions. FILE is encrypted
     in the format of Ansible Vault, because it contains tokens.
     """
-    from provision.cluster.consul.backup import save
-    from provision.cluster.swarm.backup import require_replaceable
-
     cluster = open_cluster(ctx)
     cluster.require_consul()
     require_replaceable(file)
@@ -211,8 +201,6 @@ def restore(ctx: click.Context, /, file: Path, yes: bool, password_file: str | N
     cluster's state folder before it replaces it. FILE can come from another cluster. In that case,
     this cluster's ACL tokens are added to the restored state, so they keep working.
     """
-    from provision.cluster.commands import consul
-
     vault = vault_to_read(file, "--password-file", password_file)
     with open_target(ctx) as target:
         consul.restore(target, file, consent(yes=yes), vault)
@@ -231,8 +219,6 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     Old and new secrets are both valid until every node uses the new ones. Agents restart one at a
     time, the leader last. Consul accepts no writes while its leader restarts.
     """
-    from provision.cluster.commands import consul
-
     if authority and secret != "certs":
         raise UsageError(f"--authority cannot be used with '{secret}', only with 'certs'")
     with open_target(ctx) as target:
@@ -262,8 +248,6 @@ def upgrade(
 
     Downgrades are refused, and so are upgrades that HashiCorp does not support in one step.
     """
-    from provision.cluster.commands import consul
-
     if not (version or file):
         raise UsageError(
             "the new version is missing",
@@ -295,8 +279,6 @@ def certificates(folder: Path, sources: tuple[str, ...]) -> None:
     manage: set consul_tls_files to FOLDER. Valid certificates are kept. The certificate
     authority's key stays on this machine.
     """
-    from provision.cluster.credentials.consul_tls import issue_for_inventory
-
     issued = issue_for_inventory(folder, sources)
     click.echo(f"issued for: {', '.join(issued)}" if issued else "all certificates are valid")
     click.echo(f"consul_tls_files: {folder.absolute()}")

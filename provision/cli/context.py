@@ -1,7 +1,5 @@
 """Options that all commands accept, before or after the command's name."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys
@@ -9,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -18,11 +16,19 @@ from provision.cli.password_options import password_options
 from provision.errors import ProvisionError
 from provision.notices import Notice
 from provision.terminal import clean
+lazy from provision.cli.other_project import applicable_file, declared_workspace, refuse_loss
+lazy from provision.cluster.connections.machine_lookup import ClusterMachine, all_machines
+lazy from provision.cluster.project.project_file import ProjectFile, read_project_file
+lazy from provision.cluster.project.workspace import (
+    own_workspace,
+    selected_cluster,
+    workspace,
+    workspaces,
+)
+lazy from provision.machines.store import ClusterStore
 
 if TYPE_CHECKING:
     from provision.cli.isolation import Isolation
-    from provision.cluster.connections.machine_lookup import ClusterMachine
-    from provision.cluster.project.project_file import ProjectFile
     from provision.report.record import CommandRecord
     from provision.runner.events import Subscriber
 
@@ -41,8 +47,6 @@ CLUSTER_COMMANDS = (
 _COMMAND = re.compile(rf"(?<![\w-])provision (?=(?:{CLUSTER_COMMANDS})\b)")
 
 _ENVIRONMENT = click.core.ParameterSource.ENVIRONMENT
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 
 @dataclass(eq=False, repr=False)
@@ -93,14 +97,10 @@ class Settings:
         Raises:
             UsageError: the folder is not trusted.
         """
-        from provision.cluster.project.workspace import own_workspace, workspace
-
         if self.named is None and self.default == DEFAULT_CLUSTER:
             return workspace()
         if self.is_selected or own_workspace() is None:
             return workspace(self.cluster)
-        from provision.cli.other_project import declared_workspace
-
         return declared_workspace(self, self.cluster)
 
     @cached_property
@@ -111,15 +111,11 @@ class Settings:
             DataError: the file is not valid.
             UsageError: it would replace the settings of another project's cluster.
         """
-        from provision.cli.other_project import applicable_file
-
         return applicable_file(self)
 
     @cached_property
     def file(self) -> ProjectFile:
         """Return the current folder's provision.yaml, whichever cluster it declares."""
-        from provision.cluster.project.project_file import read_project_file
-
         file = read_project_file(Path.cwd())
         for warning in file.warnings:
             # No report keeps these warnings, because they quote values that may be passwords.
@@ -134,21 +130,15 @@ class Settings:
     @cached_property
     def default(self) -> str:
         """Return the name of the cluster that commands use without --cluster."""
-        from provision.cluster.project.workspace import selected_cluster
-
         return self.file.name or selected_cluster() or DEFAULT_CLUSTER
 
     @property
     def is_selected(self) -> bool:
         """Return whether --cluster, PROVISION_CLUSTER or `provision use` names the cluster."""
-        from provision.cluster.project.workspace import selected_cluster
-
         return self.named is not None or (self.file.name is None and bool(selected_cluster()))
 
     def refuse_loss(self, machines: Sequence[ClusterMachine] | None = None) -> None:
         """Refuse another project's cluster as the executor would, for commands that only plan."""
-        from provision.cli.other_project import refuse_loss
-
         refuse_loss(self, machines)
 
     def warn(self, text: str) -> None:
@@ -195,9 +185,6 @@ def settings(ctx: click.Context) -> Settings:
 
 def complete_clusters(ctx: click.Context, parameter: click.Parameter, start: str) -> list[str]:
     """Return the cluster names that begin with ``start``, for shell completion."""
-    from provision.cluster.project.workspace import workspaces
-    from provision.machines.store import ClusterStore
-
     names = {name for folder in workspaces() for name in ClusterStore.names(folder)}
     return sorted(name for name in names if name.startswith(start))
 
@@ -207,8 +194,6 @@ def complete_nodes(ctx: click.Context, parameter: click.Parameter, start: str) -
 
     Without --cluster, this includes the nodes of all clusters.
     """
-    from provision.cluster.connections.machine_lookup import all_machines
-
     try:
         machines = all_machines(settings(ctx).workspace, settings(ctx).named)
     except ProvisionError:
@@ -245,7 +230,7 @@ def color() -> bool | None:
     return _latest[0].color
 
 
-def common_options(function: F) -> F:
+def common_options[F: Callable[..., Any]](function: F) -> F:
     """Add --cluster, -v, --no-color and the options for passwords."""
     function = password_options(_take_password)(function)
     for option in (

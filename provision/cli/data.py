@@ -1,12 +1,10 @@
 """provision cluster backup, backups, restore and home: look after the data of services."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -19,9 +17,16 @@ from provision.cli.repository import open_repository, password_option, repositor
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
-
-if TYPE_CHECKING:
-    from provision.data.contents import Item
+lazy from provision.access.homes import Homes, find_copies, has_home, listing
+lazy from provision.cluster.servers import read_servers
+lazy from provision.cluster.steps.operation import SwarmOperation
+lazy from provision.data import commands, rebuilding
+lazy from provision.data.commands import change_home, take_backup
+lazy from provision.data.contents import Backup, Item, entries
+lazy from provision.data.observe import observe_swarm
+lazy from provision.data.planning.move import unknown_service
+lazy from provision.data.planning.restore import RestoreRequest
+lazy from provision.machines.store import ClusterStore
 
 _PERIODS = ("last", "daily", "weekly", "monthly")
 
@@ -105,8 +110,6 @@ def backup(
     Use `provision cluster backups` to list the backups, and `provision cluster restore` to restore
     one.
     """
-    from provision.data.commands import take_backup
-
     place = open_repository(ctx, repository, password_file, creates=True)
     rules = {period: count for period, count in keep.items() if count}
 
@@ -158,9 +161,6 @@ def backups(
     as_json: bool,
 ) -> None:
     """List the backups in a repository, or what one has saved and left out."""
-    from provision.data.contents import Backup, entries
-    from provision.machines.store import ClusterStore
-
     place = open_repository(ctx, repository, password_file)
     if named:
         store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
@@ -246,11 +246,6 @@ def restore(
     With --service or --volume, the cluster keeps running, and only the services with that data
     restart. Their present files are renamed, not deleted.
     """
-    from provision.cluster.servers import read_servers
-    from provision.data import commands, rebuilding
-    from provision.data.planning.restore import RestoreRequest
-    from provision.machines.store import ClusterStore
-
     options, is_partial = settings(ctx), service is not None or volume is not None
     if is_partial and (servers or driver or extra_vars or start_services):
         raise UsageError(
@@ -327,8 +322,6 @@ def home(
       provision cluster home shop_db --move     move it with its data
       provision cluster home shop_db --empty    start without its data
     """
-    from provision.data.commands import change_home
-
     if node is None and not (move or empty):
         _show_homes(ctx, service, as_json=as_json)
         return
@@ -344,10 +337,6 @@ def home(
 
 
 def _show_homes(ctx: click.Context, service: str | None, *, as_json: bool) -> None:
-    from provision.access.homes import Homes, find_copies, has_home, listing
-    from provision.cluster.steps.operation import SwarmOperation
-    from provision.data.observe import observe_swarm
-    from provision.data.planning.move import unknown_service
 
     with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
         homes = Homes.read(operation.view)

@@ -1,11 +1,9 @@
 """provision deploy: deploy and remove stacks, from Compose files or the shipped examples."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import click
 
@@ -22,14 +20,15 @@ from provision.cli.operation import (
 )
 from provision.cli.output import progress, steps
 from provision.errors import UsageError
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.commands.change import change_services
+lazy from provision.report.text import diff_lines
+lazy from provision.stacks import builds, commands, examples, project
+lazy from provision.stacks.commands import remove_stacks
+lazy from provision.stacks.request import DeployOptions
 
-if TYPE_CHECKING:
-    from provision.cluster.cluster import Cluster
 
-F = TypeVar("F", bound=Callable[..., Any])
-
-
-def waiting_options(function: F) -> F:
+def waiting_options[F: Callable[..., Any]](function: F) -> F:
     """Add --detach and --timeout."""
     detach = click.option("-d", "--detach", is_flag=True, help="Do not wait for the tasks.")
     timeout = click.option(
@@ -166,10 +165,6 @@ def stack(
     does not accept connections. Run the command again to continue paused updates and repeat failed
     jobs.
     """
-    from provision.report.text import diff_lines
-    from provision.stacks import builds, commands, project
-    from provision.stacks.request import DeployOptions
-
     build = build or build_on_manager
     if build and resolve_image not in ("auto", "never"):
         raise UsageError(
@@ -239,10 +234,6 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
       provision deploy example web
       provision deploy example traefik
     """
-    from provision.cluster.commands.change import change_services
-    from provision.stacks import examples
-    from provision.stacks.request import DeployOptions
-
     options = DeployOptions(detach=detach, timeout=timeout)
 
     with_cluster = settings(ctx).with_cluster
@@ -268,8 +259,6 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
 
 
 def _show_example_commands(cluster: Cluster, name: str, port: str) -> None:
-    from provision.stacks import examples
-
     node = next((node.name for node in cluster.nodes if node.availability == "active"), None)
     if node is None:
         return
@@ -305,8 +294,6 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
 
     Their services, networks, secrets, configs and releases are removed. Volumes are kept.
     """
-    from provision.stacks.commands import remove_stacks
-
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
     remove_stacks(open_cluster(ctx), stacks, click.echo, consent(yes=yes))

@@ -1,7 +1,5 @@
 """provision deploy releases, rollback, prune and exec: work with a stack that is deployed."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Callable
@@ -12,6 +10,11 @@ from provision.cli.context import common_options, settings
 from provision.cli.operation import gated_with_own_check, open_cluster
 from provision.cli.output import progress, table
 from provision.terminal import clean, quantity
+lazy from provision.cluster.connections.engines import engine_errors, manager_of
+lazy from provision.stacks.commands import prune, roll_back
+lazy from provision.stacks.docker_client import run_in_service
+lazy from provision.stacks.releases import KEPT, History
+lazy from provision.stacks.request import DeployOptions
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
 
@@ -45,9 +48,6 @@ def _printer(ctx: click.Context, check: bool) -> Callable[[str], None]:
 @click.pass_context
 def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
     """List the last five versions of a stack that have worked."""
-    from provision.cluster.connections.engines import engine_errors, manager_of
-    from provision.stacks.releases import History
-
     with engine_errors():
         history = History(manager_of(open_cluster(ctx))[1], name)
     state = "current" if history.is_settled else "last good"
@@ -99,9 +99,6 @@ def rollback(
     in volumes stays as it is. A release that mounts other volumes than those with the present files
     needs --delete-volumes.
     """
-    from provision.stacks.commands import roll_back
-    from provision.stacks.request import DeployOptions
-
     options = DeployOptions(
         check=check,
         timeout=timeout,
@@ -131,9 +128,6 @@ def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool
     Only the tags that deployments have given to builds are removed, with the stack's ended
     containers that still use them.
     """
-    from provision.stacks.commands import prune
-    from provision.stacks.releases import KEPT
-
     count = prune(open_cluster(ctx), name, keep or KEPT, _printer(ctx, check), check=check)
     _printer(ctx, check)(f"removed {quantity(count, 'image')}")
 
@@ -154,8 +148,6 @@ def exec_(
     SERVICE is a name such as shop_db, or db if only one stack has it. Input, output and the exit
     code are those of COMMAND.
     """
-    from provision.stacks.docker_client import run_in_service
-
     options = ["-it" if sys.stdin.isatty() and sys.stdout.isatty() else "-i"]
     options += [f"--user={user}"] if user else []
     command = words[1:] if words[:1] == ("--",) else words

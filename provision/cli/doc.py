@@ -1,10 +1,8 @@
 """provision doc: list the modules, or document a module, a collection or one of its roles."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -14,9 +12,12 @@ from provision.cli.json_output import json_option, print_json
 from provision.cli.output import heading, table
 from provision.errors import UsageError, did_you_mean
 from provision.installed_ansible import ansible_command
-
-if TYPE_CHECKING:
-    from provision.playbook.foreign import ForeignSpec
+lazy from provision.cli.ansible_cfg import ansible_settings
+lazy from provision.located import load_yaml
+lazy from provision.playbook.collections import DEFAULT_PATH, Collections, split_name
+lazy from provision.playbook.foreign import ForeignSpec
+lazy from provision.playbook.search import find_in_role
+lazy from provision.runner.catalog import catalog as load_catalog
 
 
 @click.command("doc")
@@ -29,9 +30,6 @@ def command(module: str | None, as_json: bool = False) -> None:
     For a collection, such as provision.cluster, list its roles and playbooks. For one of its roles,
     such as provision.cluster.swarm, list the variables.
     """
-    from provision.playbook.foreign import ForeignSpec
-    from provision.runner.catalog import catalog as load_catalog
-
     catalog = load_catalog()
     if module is None:
         specs = (catalog.find(name) for name in sorted(catalog.names()))
@@ -61,9 +59,6 @@ def command(module: str | None, as_json: bool = False) -> None:
 
 def _show_from_collection(name: str, *, as_json: bool) -> bool:
     """Show a collection, or its role and playbook of this name. Return whether any exists."""
-    from provision.cli.ansible_cfg import ansible_settings
-    from provision.playbook.collections import DEFAULT_PATH, Collections, split_name
-
     installed = Collections(ansible_settings().get("collections_path", DEFAULT_PATH))
     installed.add_playbook(Path.cwd())
     collection, short = split_name(name) if name.count(".") > 1 else (name, "")
@@ -102,9 +97,6 @@ def _show_from_collection(name: str, *, as_json: bool) -> bool:
 
 def _entry_points(folder: Path) -> dict[str, dict[str, Any]]:
     """Return the argument specs of a role by the name of their file of tasks."""
-    from provision.located import load_yaml
-    from provision.playbook.search import find_in_role
-
     file = find_in_role(folder, "meta", "argument_specs") or find_in_role(folder, "meta", "main")
     return _sections(file and load_yaml(file), "argument_specs")
 

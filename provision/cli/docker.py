@@ -1,10 +1,10 @@
 """provision docker: run the real Docker client against a manager of the swarm."""
 
-from __future__ import annotations
-
 import click
 
 from provision.cli.context import common_options, settings
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.stacks.docker_client import run_docker
 
 
 # Options after the first argument belong to docker: the -v in `docker run -v` is not ours.
@@ -28,7 +28,4 @@ def command(ctx: click.Context, /, arguments: tuple[str, ...]) -> int:
       provision docker service logs --follow shop_web
       provision docker node inspect self --pretty
     """
-    from provision.cluster.cluster import Cluster
-    from provision.stacks.docker_client import run_docker
-
     return run_docker(Cluster.open(settings(ctx).workspace, settings(ctx).cluster), arguments)

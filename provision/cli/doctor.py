@@ -1,16 +1,11 @@
 """provision doctor: check this machine's prerequisites, and print what is missing."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.json_output import json_option, print_json
-
-if TYPE_CHECKING:
-    from provision.machines.host import Diagnosis
+lazy from provision.cluster.survey import preflight
+lazy from provision.machines.host import Diagnosis, examine
 
 _MARKS = {"ok": ("ok  ", "green"), "warn": ("warn", "yellow"), "fail": ("FAIL", "red")}
 
@@ -31,9 +26,6 @@ def command(ctx: click.Context, /, as_json: bool = False) -> int:
       provision doctor
       provision doctor --json
     """
-    from provision.cluster.survey import preflight
-    from provision.machines.host import examine
-
     checks = [*examine(), *preflight.checks(settings(ctx).workspace, settings(ctx).cluster)]
     if as_json:
         print_json([_as_json(check) for check in checks])

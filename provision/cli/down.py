@@ -1,7 +1,5 @@
 """provision down: remove a cluster and everything that was created for it."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import click
@@ -14,6 +12,11 @@ from provision.cli.operation import (
 from provision.cli.output import progress, steps
 from provision.errors import UsageError
 from provision.terminal import quantity
+lazy from provision.cluster.cluster import NoSuchCluster
+lazy from provision.cluster.commands.down import down
+lazy from provision.cluster.project.workspace import select_cluster, selected_cluster
+lazy from provision.machines.docker.guests import recorded
+lazy from provision.machines.store import ClusterStore
 
 
 @click.command("down")
@@ -39,12 +42,6 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
       provision down                      # remove the current cluster
       provision down --cluster lab --yes  # remove "lab" without asking
     """
-    from provision.cluster.cluster import NoSuchCluster
-    from provision.cluster.commands.down import down
-    from provision.cluster.project.workspace import select_cluster, selected_cluster
-    from provision.machines.docker.guests import recorded
-    from provision.machines.store import ClusterStore
-
     name = settings(ctx).cluster
     is_imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
     platforms = recorded(ClusterStore(settings(ctx).workspace, name))

@@ -1,11 +1,10 @@
 """provision drill: cause faults on a cluster, and print how long the recovery takes."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from collections.abc import Sequence
 
 import click
 
@@ -17,13 +16,13 @@ from provision.cli.output import heading, table
 from provision.cli.repository import open_repository, password_option, repository_option
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.errors import UsageError, did_you_mean
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from provision.cluster.commands.drills.drill import Drill, Moment, Report
-    from provision.cluster.commands.drills.run import Observer
-    from provision.report.record import CommandRecord
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.commands.drills.drill import Drill, Moment, Report
+lazy from provision.cluster.commands.drills.run import DRILLS, Observer, run_drills
+lazy from provision.cluster.nodes.data.last_backup import without
+lazy from provision.data.drill import drill_restore
+lazy from provision.data.rebuilding import START_TIMEOUT
+lazy from provision.report.record import CheckRecord, CommandRecord, DrillRecord
 
 ALL, RESTORE = "all", "restore"
 _RESTORE_SUMMARY = "rebuild the latest backup on an isolated throwaway cluster"
@@ -90,8 +89,6 @@ def command(
 
     The exit code is 2 if a check fails.
     """
-    from provision.cluster.commands.drills.run import DRILLS, Observer, run_drills
-
     if name is None or listing:
         rows = [(drill.name, drill.summary) for drill in DRILLS.values()]
         rows.append((RESTORE, _RESTORE_SUMMARY))
@@ -152,10 +149,6 @@ def _restore(
     ignored: tuple[str, ...],
     extra_vars: tuple[str, ...],
 ) -> Report:
-    from provision.cli.console import open_output
-    from provision.cluster.commands.drills.drill import Drill
-    from provision.data.drill import drill_restore
-    from provision.data.rebuilding import START_TIMEOUT
 
     options, place = settings(ctx), open_repository(ctx, repository, password_file)
     if not options.check:
@@ -187,8 +180,6 @@ def _find(name: str, drills: Any) -> Drill:
 
 def _recording_observer(observer: Observer, record: CommandRecord) -> Observer:
     """Return an observer that also records everything for --html."""
-    from provision.cluster.commands.drills.run import Observer
-    from provision.report.record import CheckRecord, DrillRecord
 
     def begin(drill: Drill) -> None:
         record.title += f" {drill.name}"
@@ -218,8 +209,6 @@ def _show_moment(moment: Moment) -> None:
 
 
 def _show_report(report: Report) -> None:
-    from provision.cluster.nodes.data.last_backup import without
-
     click.echo()
     rows = []
     for measurement in report.measurements:

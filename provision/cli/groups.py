@@ -1,20 +1,16 @@
 """Groups of commands, and the spellings and option rules that all commands share."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+lazy from click.shell_completion import CompletionItem
 
 from provision import workflow_commands
 from provision.cli.context import settings
 from provision.errors import UsageError, did_you_mean
-
-if TYPE_CHECKING:
-    from click.shell_completion import CompletionItem
 
 Table = Mapping[str, tuple[str, str]]
 """Maps a command's name to ``module:attribute`` and its one-line help."""
@@ -136,8 +132,6 @@ class CommandGroup(click.Group):
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
         """Complete names of commands without importing the commands."""
-        from click.shell_completion import CompletionItem
-
         names = [
             CompletionItem(name, help=summary)
             for name, summary in self.command_summaries(ctx)

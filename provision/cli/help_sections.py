@@ -1,7 +1,5 @@
 """Show the options of a command under headings, with the common ones first."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Hide the values of vaults in the commands that print variables without running a playbook."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

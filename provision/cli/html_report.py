@@ -1,29 +1,26 @@
 """The --html option, which writes a report as a web page."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import Any, cast
 
 import click
 
 from provision.cli.context import Settings, settings
 from provision.errors import EXIT_ABORTED, ProvisionError
-
-if TYPE_CHECKING:
-    from provision.report.record import CommandRecord
-
-F = TypeVar("F", bound=Callable[..., Any])
+lazy from provision import report
+lazy from provision.cluster.nodes.listing import overview
+lazy from provision.report.record import CommandRecord
+lazy from provision.waiting import attempts
 
 _SETTLE_TIMEOUT = 15.0
 """Seconds to wait until the nodes have reported to a new swarm leader."""
 
 
-def html_option(function: F) -> F:
+def html_option[F: Callable[..., Any]](function: F) -> F:
     """Add --html. The command records what it does in ``Settings.record``.
 
     The page is written even if the command fails or is interrupted.
@@ -33,8 +30,6 @@ def html_option(function: F) -> F:
     def command(*args: Any, html: Path | None, **options: Any) -> Any:
         if html is None:
             return function(*args, **options)
-        from provision import report
-
         ctx = click.get_current_context()
         with report.html(html, ctx.command_path) as record:
             settings(ctx).record_in(record)
@@ -73,9 +68,6 @@ def _record_result(record: CommandRecord, common: Settings) -> Iterator[None]:
 
 def _record_nodes(record: CommandRecord, common: Settings) -> None:
     """Record the nodes. After an election, the swarm calls them unknown for a few seconds."""
-    from provision.cluster.nodes.listing import overview
-    from provision.waiting import attempts
-
     for _ in attempts(0 if record.exit_code else _SETTLE_TIMEOUT):
         record.nodes = overview(common.workspace, common.cluster, record.hosts)
         record.cluster = common.cluster if record.nodes else ""

@@ -1,11 +1,9 @@
 """provision init: write a provision.yaml, and optionally a playbook, inventory or CI file."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -22,10 +20,17 @@ from provision.cli.init_files import (
 )
 from provision.cli.output import steps
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.model.declaration import DeclaredNode
+lazy from provision.cli.other_project import OtherProject
+lazy from provision.cluster.cluster import Cluster, NoSuchCluster
+lazy from provision.cluster.model.declaration import DeclaredNode
+lazy from provision.cluster.model.request import default_managers
+lazy from provision.cluster.project.project_file import FILE, SCHEMA, stored_variables
+lazy from provision.cluster.project.project_folders import is_declared, record
+lazy from provision.cluster.project.workspace import workspace
+lazy from provision.cluster.servers import destination
+lazy from provision.located import dump_data
+lazy from provision.machines.registry import effective_options
+lazy from provision.machines.releases import is_codename
 
 _DEFAULT_SETTINGS = {"nodes": 3, "cpus": 2, "memory": 2048}
 
@@ -101,8 +106,6 @@ def command(
       provision init --with machines --with playbook  # start a new project
       provision init --with github                    # add a CI job
     """
-    from provision.cluster.project.project_file import FILE, SCHEMA
-
     is_new, cluster = not Path(FILE).exists(), None
     if not is_new and not kinds and not join:
         hint = "edit it, or run this command in another folder to declare another cluster"
@@ -173,8 +176,6 @@ def _show_steps(
 
 def _server_text(node: DeclaredNode) -> str | None:
     """Return the entry of ``servers`` that declares a machine, or None if there is none."""
-    from provision.cluster.servers import destination
-
     path = Path(node.inventory)
     if not node.inventory or not (node.inventory_variables or path.exists()):
         return destination(node)
@@ -183,9 +184,6 @@ def _server_text(node: DeclaredNode) -> str | None:
 
 def _settle_project(options: Settings, cluster: Cluster, *, join: bool, is_named: bool) -> None:
     """Add the current folder to the projects of another project's cluster, or warn."""
-    from provision.cli.other_project import OtherProject
-    from provision.cluster.project.project_folders import is_declared, record
-
     other = OtherProject.of(cluster.store)
     if other is None:
         return
@@ -202,9 +200,6 @@ def _settle_project(options: Settings, cluster: Cluster, *, join: bool, is_named
 
 def _existing_cluster(name: str) -> Cluster | None:
     """Return the cluster that commands would use if provision.yaml contained this name, or None."""
-    from provision.cluster.cluster import Cluster, NoSuchCluster
-    from provision.cluster.project.workspace import workspace
-
     try:
         return Cluster.open(workspace(None if name == DEFAULT_CLUSTER else name), name)
     except NoSuchCluster:
@@ -213,8 +208,6 @@ def _existing_cluster(name: str) -> Cluster | None:
 
 def _declaration(declared: Mapping[str, Any]) -> str:
     """Return the text of a provision.yaml with these settings, and examples of others."""
-    from provision.located import dump_data
-
     lines = [
         "# The cluster of this project. `provision plan` shows what `provision up` would change."
     ]
@@ -232,11 +225,6 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
 
     Machines that provision.yaml cannot describe are omitted. `up` keeps those machines.
     """
-    from provision.cluster.model.request import default_managers
-    from provision.cluster.project.project_file import stored_variables
-    from provision.machines.registry import effective_options
-    from provision.machines.releases import is_codename
-
     declaration = cluster.declaration
     values: dict[str, Any] = {"name": cluster.name, "nodes": len(declaration.numbered) or None}
     # `up` keeps an even number of managers, but refuses to create one.

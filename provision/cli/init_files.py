@@ -1,21 +1,26 @@
 """The files that `provision init` writes beside provision.yaml, and what a project can rehearse."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 from provision.errors import DataError, UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.project.project_file import ProjectFile
+lazy from provision.cli import starting_substitutes
+lazy from provision.cli.ansible_repository import (
+    find_inventory,
+    find_playbook,
+    has_role_groups,
+    is_configured,
+)
+lazy from provision.cluster.project.project_file import FILE, ProjectFile, read_project_file
+lazy from provision.inventory.substitutes import FILE as SUBSTITUTES_FILE
+lazy from provision.located import dump_data
+lazy from provision.resources import resource
 
 _PLAYBOOK = {"site.yml": "templates/project/site.yml"}
 FILES = {
@@ -54,8 +59,6 @@ def has_job(kinds: tuple[str, ...]) -> bool:
 
 def _project_file() -> ProjectFile:
     """Return the declaration, or an empty one. Other files can be written despite its mistakes."""
-    from provision.cluster.project.project_file import ProjectFile, read_project_file
-
     try:
         return read_project_file(Path.cwd())
     except DataError:
@@ -68,8 +71,6 @@ def find_rehearsal(named: Path | None, kinds: tuple[str, ...]) -> Rehearsable | 
     Raises:
         UsageError: --with servers cannot apply.
     """
-    from provision.cli.ansible_repository import find_playbook
-
     inventory = named or _find_inventory(kinds)
     if "servers" in kinds and (inventory is None or "machines" in kinds):
         raise UsageError(
@@ -82,8 +83,6 @@ def find_rehearsal(named: Path | None, kinds: tuple[str, ...]) -> Rehearsable | 
 
 
 def _find_inventory(kinds: tuple[str, ...]) -> Path | None:
-    from provision.cli.ansible_repository import find_inventory
-
     file = _project_file()
     if file.machines or "machines" in kinds:
         return None
@@ -105,8 +104,6 @@ def write_files(kinds: tuple[str, ...], rehearsal: Rehearsable | None, *, is_new
 
 def _rehearsal_of_machines(kinds: tuple[str, ...]) -> Rehearsable | None:
     """Return what the job of a project without servers rehearses, or None if it runs a test."""
-    from provision.cli.ansible_repository import find_playbook, has_role_groups
-
     declared = _project_file().machines
     if not declared and "machines" not in kinds:
         return None
@@ -118,8 +115,6 @@ def _rehearsal_of_machines(kinds: tuple[str, ...]) -> Rehearsable | None:
 
 
 def _explain_missing_groups(inventory: Path) -> None:
-    from provision.cli.ansible_repository import has_role_groups
-
     if _project_file().names_inventory(str(inventory)) and not has_role_groups(inventory):
         click.echo(
             "the job installs Docker and Consul only on the hosts in swarm_managers and "
@@ -128,8 +123,6 @@ def _explain_missing_groups(inventory: Path) -> None:
 
 
 def _write_copies(kinds: tuple[str, ...], rehearsal: Rehearsable | None) -> None:
-    from provision.cli.ansible_repository import find_inventory
-    from provision.resources import resource
 
     copies = {path: source for kind in kinds for path, source in FILES[kind].items()}
     if rehearsal and rehearsal.playbook != Path("site.yml") and "playbook" not in kinds:
@@ -150,7 +143,6 @@ def _write_copies(kinds: tuple[str, ...], rehearsal: Rehearsable | None) -> None
 
 def _job(template: str, rehearsal: Rehearsable) -> str:
     """Return a job in YAML with the project's paths in place of the examples."""
-    from provision.located import dump_data
 
     def quoted(path: Path) -> str:
         is_plain = re.fullmatch(r"[\w./-]+", str(path))
@@ -178,25 +170,20 @@ def _jenkinsfile(template: str, rehearsal: Rehearsable | None) -> str:
 
 
 def _write_substitutes(rehearsal: Rehearsable | None, *, is_requested: bool) -> None:
-    from provision.cli import starting_substitutes
-    from provision.inventory.substitutes import FILE
 
-    is_new = not Path(FILE).exists()
+    is_new = not Path(SUBSTITUTES_FILE).exists()
     text = starting_substitutes.propose(rehearsal.inventory if rehearsal else None)
     if text is None:
         if is_requested:
-            click.echo(f"nothing in this folder is encrypted, so it needs no {FILE}")
+            click.echo(f"nothing in this folder is encrypted, so it needs no {SUBSTITUTES_FILE}")
         return
-    write(FILE, text)
+    write(SUBSTITUTES_FILE, text)
     if is_new:
         click.echo("rehearsals use its made-up values in place of the vault, and name missing ones")
 
 
 def explain_servers(inventory: Path, kinds: tuple[str, ...], *, is_declared_now: bool) -> None:
     """Say how an inventory's hosts can become the cluster's servers, if they have not."""
-    from provision.cli.ansible_repository import has_role_groups
-    from provision.cluster.project.project_file import FILE
-
     setting = f"`servers: [./{inventory}]`"
     if "servers" in kinds and not is_declared_now:
         click.echo(f"to use these servers, set {setting} in {FILE}")
@@ -207,8 +194,6 @@ def explain_servers(inventory: Path, kinds: tuple[str, ...], *, is_declared_now:
 
 
 def rehearse_step(rehearsal: Rehearsable) -> tuple[str, str]:
-    from provision.cli.ansible_repository import is_configured
-
     declared = _project_file().inventories
     is_declared = declared == [str(rehearsal.inventory.absolute())]
     is_found = is_declared or (not declared and is_configured(rehearsal.inventory))

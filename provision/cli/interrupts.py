@@ -5,8 +5,6 @@ before this thread blocks, or that another thread receives, stays unhandled for 
 And if the handler runs inside a finalizer, Python discards its KeyboardInterrupt.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

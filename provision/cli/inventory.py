@@ -3,13 +3,11 @@
 This module also provides the default for the -i option of other commands.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
 
@@ -30,11 +28,19 @@ from provision.cli.vault_passwords import vault_options
 from provision.cluster.inventories import passwords
 from provision.errors import UsageError, did_you_mean
 from provision.terminal import clean
-
-if TYPE_CHECKING:
-    from provision.inventory import Host, Inventory
-    from provision.inventory.vault import Vault
-    from provision.playbook.model import Play
+lazy from provision.cli.hidden_secrets import VariableMask
+lazy from provision.cli.playbook_reader import PlaybookReader
+lazy from provision.cluster.cluster import Cluster, no_such_cluster
+lazy from provision.inventory import Host, Inventory, load_inventory
+lazy from provision.inventory.export import as_graph, as_list
+lazy from provision.inventory.model import merge_variables
+lazy from provision.inventory.variable_files import load_variables
+lazy from provision.inventory.vault import Vault
+lazy from provision.located import VaultText, location_of
+lazy from provision.machines.places import PLATFORMS_FILE
+lazy from provision.machines.store import ClusterStore
+lazy from provision.playbook.model import Play
+lazy from provision.templating import is_template
 
 Level = tuple[str, Mapping[str, Any]]
 """A place where variables are set, and the variables."""
@@ -60,16 +66,11 @@ def default_sources(options: Settings) -> list[str]:
     Raises:
         UsageError: the cluster named by --cluster does not exist.
     """
-    from provision.machines.places import PLATFORMS_FILE
-    from provision.machines.store import ClusterStore
-
     if not options.named:
         configured_sources = ansible_settings().get("inventory")
         if configured_sources and not _has_priority(options, configured_sources):
             return list(configured_sources)
         if options.cluster not in ClusterStore.names(options.workspace):
-            from provision.cluster.cluster import no_such_cluster
-
             error = no_such_cluster(ClusterStore(options.workspace, options.cluster))
             click.echo(f"[WARNING]: {error}, so only localhost is available", err=True)
             click.echo(f"hint: {error.hint}, or use -i to select an inventory", err=True)
@@ -78,8 +79,6 @@ def default_sources(options: Settings) -> list[str]:
     platforms = [*map(str, store.directory.glob(PLATFORMS_FILE))]
     if platforms and not store.state_file.exists():
         return platforms
-    from provision.cluster.cluster import Cluster
-
     cluster = Cluster.open_for_playbooks(options.workspace, options.cluster)
     return [str(cluster.store.inventory), *platforms]
 
@@ -93,8 +92,6 @@ def configured_inventory(
     sources: Sequence[str], vault: Vault | None = None, whole: WholeInventory | None = None
 ) -> Inventory:
     """Read an inventory with the settings in ansible.cfg. Raises InventoryError."""
-    from provision.inventory import load_inventory
-
     vault = vault or passwords.current().for_vault(str(Path.cwd()))
     load = partial(load_inventory, vault=vault, **ansible_settings().for_inventory)
     return load_completed(sources, load, whole)
@@ -124,9 +121,6 @@ def inventory(
     playbook_dir: Path | None = None,
 ) -> None:
     """Show an inventory in the format of `ansible-inventory`."""
-    from provision.cli.hidden_secrets import VariableMask
-    from provision.inventory.export import as_graph, as_list
-
     # Scripts take a cluster's list for its nodes, and may give it to ansible-playbook.
     of_job = job_sources(settings(ctx), sources)
     whole = (
@@ -200,8 +194,6 @@ def explain(
     sets while it runs are not included: facts, results, and the variables of blocks, tasks, and
     includes.
     """
-    from provision.cli.hidden_secrets import VariableMask
-
     vault = playbook_vault(settings(ctx), sources, vault_files, vault_ids, ask_vault_pass)
     whole = WholeInventory(as_written=True, job_sources=job_sources(settings(ctx), sources))
     selected_sources = list(sources) or default_sources(settings(ctx))
@@ -247,8 +239,6 @@ class _Definition(NamedTuple):
 
 
 def _definition_as_json(definition: _Definition) -> dict[str, Any]:
-    from provision.located import VaultText
-
     is_encrypted = isinstance(definition.value, VaultText)
     return {
         "source": definition.label,
@@ -280,8 +270,6 @@ def _levels_that_set(variable: str, levels: Sequence[Level]) -> Iterator[Level]:
 
 
 def _merged_value(definitions: Sequence[_Definition]) -> Any:
-    from provision.inventory.model import merge_variables
-
     merged: dict[str, Any] = {}
     for definition in definitions:
         merged = merge_variables(merged, {"value": definition.value})
@@ -289,8 +277,6 @@ def _merged_value(definitions: Sequence[_Definition]) -> Any:
 
 
 def _plays(playbook: Path, vault: Vault | None, variables: Mapping[str, Any]) -> list[Play]:
-    from provision.cli.playbook_reader import PlaybookReader
-
     reader = PlaybookReader([playbook], vault, ansible_settings(), variables)
     return list(reader.playbooks()[0].plays)
 
@@ -301,8 +287,6 @@ def _role_defaults(play: Play) -> Iterator[Level]:
 
 
 def _play_variables(play: Play, vault: Vault | None) -> Iterator[Level]:
-    from provision.inventory.variable_files import load_variables
-    from provision.templating import is_template
 
     title = f"play '{play.name or play.hosts}'"
     yield f"{title}: vars", play.vars
@@ -319,8 +303,6 @@ def _play_variables(play: Play, vault: Vault | None) -> Iterator[Level]:
 
 
 def _location(layer: Mapping[str, Any], variable: str) -> str:
-    from provision.located import location_of
-
     location = getattr(layer, "key_at", {}).get(variable)
     if location is None:
         key = next(name for name in layer if name == variable)
@@ -329,8 +311,6 @@ def _location(layer: Mapping[str, Any], variable: str) -> str:
 
 
 def _format(value: Any) -> str:
-    from provision.located import VaultText
-
     if isinstance(value, VaultText):
         return "(vault-encrypted)"
     return clean(json.dumps(value, ensure_ascii=False, default=str))

@@ -3,22 +3,18 @@
 That data is in the cluster's directory, so `down` removes it with the machines.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from provision.cli.ansible_cfg import AnsibleSettings, read_settings
 from provision.machines import places, rehearsal_passwords
-
-if TYPE_CHECKING:
-    from provision.agent.guard.password_store import PasswordStore
-    from provision.inventory import Inventory
-    from provision.runner.files.fetched import FetchedFiles
+lazy from provision.agent.guard.password_store import PasswordStore
+lazy from provision.inventory import Inventory
+lazy from provision.runner.files.fetched import FetchedFiles
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,8 +117,6 @@ def fetched_files(inventory: Inventory, configured: AnsibleSettings) -> FetchedF
     """Return the value of ``RunOptions.rehearsal``."""
     if inventory.confined_to is None or configured.lets_rehearsals_overwrite:
         return None
-    from provision.runner.files.fetched import FetchedFiles
-
     folder = _cluster_folder(inventory, places.INVENTORY)
     assert folder is not None  # Only a cluster confines an inventory.
     # The files outlive the cluster, and the next rehearsal has to recognize them.

@@ -1,7 +1,5 @@
 """The option --json of commands that list something."""
 
-from __future__ import annotations
-
 import json
 
 import click

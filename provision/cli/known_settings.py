@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/reference_appendices/config.html
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

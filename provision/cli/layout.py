@@ -1,7 +1,5 @@
 """Fit text and tables into the width of a terminal without breaking words."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

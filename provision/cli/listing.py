@@ -1,7 +1,5 @@
 """Print the output of --list-hosts, --list-tasks and --list-tags as ansible-playbook does."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """provision ls: list all clusters and their nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -11,6 +9,11 @@ import click
 from provision.cli.context import common_options, settings
 from provision.cli.json_output import json_option, print_json
 from provision.cli.output import steps, table
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.commands.status import node_rows
+lazy from provision.cluster.project.workspace import workspaces
+lazy from provision.machines.docker import guests
+lazy from provision.machines.store import ClusterStore
 
 _PLATFORM = "platform"
 
@@ -37,8 +40,6 @@ def command(ctx: click.Context, /, as_json: bool = False) -> None:
 
     Commands without --cluster use the cluster that is marked with *.
     """
-    from provision.cluster.project.workspace import workspaces
-
     current = (settings(ctx).workspace, settings(ctx).cluster)
     rows: list[_Row] = []
     for folder in workspaces():
@@ -55,9 +56,6 @@ def command(ctx: click.Context, /, as_json: bool = False) -> None:
 
 
 def _nodes(folder: Path, current: tuple[Path, str]) -> Iterator[_Row]:
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.commands.status import node_rows
-    from provision.machines.store import ClusterStore
 
     for name in ClusterStore.names(folder):
         cluster = Cluster.open(folder, name)
@@ -74,8 +72,6 @@ def _nodes(folder: Path, current: tuple[Path, str]) -> Iterator[_Row]:
 
 
 def _platforms(folder: Path, current: tuple[Path, str]) -> Iterator[_Row]:
-    from provision.machines.docker import guests
-
     for name, platform in guests.kept(folder):
         yield _Row(
             cluster=name,

@@ -1,7 +1,5 @@
 """Decide whether `up` and `plan` create the machines of an inventory, and of which one."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import replace
@@ -14,6 +12,7 @@ from provision.cluster.model.declaration import Declaration, no_servers_error
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.errors import UsageError, did_you_mean
 from provision.machines.store import ClusterStore
+lazy from provision.cluster.commands.throwaway import like
 
 
 def applicable_project(common: Settings, options: Mapping[str, Any]) -> ProjectFile:
@@ -65,8 +64,6 @@ def applicable_project(common: Settings, options: Mapping[str, Any]) -> ProjectF
         )
 
     if path and not is_declared and common.file.names_inventory(path):
-        from provision.cluster.commands.throwaway import like
-
         return replace(like(common.file, path, options), folder=Path.cwd())
     # The servers of the command line replace those of provision.yaml.
     return replace(common.project, machines=path, servers=() if servers else common.project.servers)

@@ -1,7 +1,5 @@
 """provision monitoring: install Prometheus, show its status, and open its web interface."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 
@@ -12,6 +10,13 @@ from provision.cli.groups import CommandGroup
 from provision.cli.operation import gated, open_cluster, open_target
 from provision.cli.output import heading, steps, table
 from provision.terminal import clean
+lazy from provision.cluster.commands.monitoring import (
+    install_prometheus,
+    monitoring_status,
+    prometheus_of,
+)
+lazy from provision.cluster.consul.access import tunnel
+lazy from provision.verify.checks.monitoring import PORT, jobs_of
 
 
 @click.group("monitoring", cls=CommandGroup)
@@ -38,8 +43,6 @@ def install(ctx: click.Context, /, node: str | None) -> None:
     The first installation restarts Docker, one node at a time. Run this command again after you
     add or remove nodes.
     """
-    from provision.cluster.commands.monitoring import install_prometheus
-
     with open_target(ctx) as target:
         host = install_prometheus(target, node)
     click.echo(
@@ -63,9 +66,6 @@ def status(ctx: click.Context, /, as_json: bool) -> int:
 
     The exit code is 2 if a target is down or an alert is firing. Pending alerts do not count.
     """
-    from provision.cluster.commands.monitoring import monitoring_status
-    from provision.verify.checks.monitoring import jobs_of
-
     state = monitoring_status(settings(ctx).workspace, settings(ctx).cluster)
     if as_json:
         document = {
@@ -111,10 +111,6 @@ def _target_state(error: str | None) -> str:
 @click.pass_context
 def ui(ctx: click.Context, /, port: int | None) -> None:
     """Open a tunnel to Prometheus's web interface."""
-    from provision.cluster.commands.monitoring import prometheus_of
-    from provision.cluster.consul.access import tunnel
-    from provision.verify.checks.monitoring import PORT
-
     cluster = open_cluster(ctx)
     node = prometheus_of(cluster)
     with tunnel(cluster, node.name, port, PORT) as (local_port, client):

@@ -1,7 +1,5 @@
 """provision node: list nodes, change their roles and availability, and remove or replace them."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 
@@ -19,6 +17,13 @@ from provision.cli.operation import (
 )
 from provision.cli.output import table
 from provision.errors import UsageError
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.commands import node as commands
+lazy from provision.cluster.commands.node import set_availability
+lazy from provision.cluster.commands.replace import replace as replace_node
+lazy from provision.cluster.nodes.listing import rows
+lazy from provision.cluster.steps.operation import SwarmOperation
+lazy from provision.data.commands import evacuation
 
 node_argument = click.argument("node", metavar="NODE", shell_complete=complete_nodes)
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
@@ -56,9 +61,6 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
       provision node ls
       provision node ls --json
     """
-    from provision.cluster.nodes.listing import rows
-    from provision.cluster.steps.operation import SwarmOperation
-
     with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
         nodes = rows(operation)
     if as_json:
@@ -97,9 +99,6 @@ def drain(
     A single replica with data on the node waits for it, unless you add --move-data. If one of
     several replicas would start elsewhere without its data, this command needs --delete-volumes.
     """
-    from provision.cluster.commands.node import set_availability
-    from provision.data.commands import evacuation
-
     wait = None if no_wait else timeout
     with open_target(ctx) as target:
         set_availability(target, node, "drain", wait, evacuation if move_data else None)
@@ -115,8 +114,6 @@ def pause(ctx: click.Context, /, node: str) -> None:
 
     Running tasks are not affected.
     """
-    from provision.cluster.commands.node import set_availability
-
     with open_target(ctx) as target:
         set_availability(target, node, "pause")
 
@@ -131,8 +128,6 @@ def activate(ctx: click.Context, /, node: str) -> None:
 
     Tasks that have moved to other nodes stay there.
     """
-    from provision.cluster.commands.node import set_availability
-
     with open_target(ctx) as target:
         set_availability(target, node, "active")
 
@@ -154,8 +149,6 @@ def label(
     Other labels are kept. To place a service by label, use the constraint
     `node.labels.KEY==VALUE`. A node that is replaced keeps its labels.
     """
-    from provision.cluster.commands import node as commands
-
     for text in labels:
         if "=" not in text.lstrip("="):
             raise UsageError(
@@ -177,8 +170,6 @@ def label(
 @gated
 def promote(ctx: click.Context, /, node: str) -> None:
     """Make a node a swarm manager and Consul server."""
-    from provision.cluster.commands import node as commands
-
     with open_target(ctx) as target:
         commands.promote(target, node)
 
@@ -194,8 +185,6 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
 
     Refuses if the cluster would lose quorum, even with --force.
     """
-    from provision.cluster.commands import node as commands
-
     with open_target(ctx) as target:
         commands.demote(target, node, force=force)
 
@@ -232,9 +221,6 @@ def remove(
 
     If this command is interrupted, run it again to continue.
     """
-    from provision.cluster.commands import node as commands
-    from provision.data.commands import evacuation
-
     answers = consent(yes=yes, delete_volumes=delete_volumes)
     moving = evacuation if move_data else None
     with open_target(ctx) as target:
@@ -272,11 +258,8 @@ def replace(
 
     If this command is interrupted, run it again to continue.
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands.replace import replace
-
     with open_output(ctx) as output:
-        replace(
+        replace_node(
             settings(ctx).workspace,
             settings(ctx).cluster,
             node,

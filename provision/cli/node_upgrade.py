@@ -1,21 +1,22 @@
 """provision node upgrade: update the operating system of nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 from provision.cli.context import Settings, common_options, complete_nodes, settings
 from provision.cli.operation import consent, delete_volumes_option, gated, open_target
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.cluster import Cluster
+lazy from provision.cli import play
+lazy from provision.cli.ansible_cfg import ansible_settings
+lazy from provision.cli.playbook_reader import PlaybookReader
+lazy from provision.cli.rehearsal_vault import playbook_vault
+lazy from provision.cli.testing.runners import invoke
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.commands.node import OwnPlaybook, upgrade
 
 
 @click.command("upgrade")
@@ -47,8 +48,6 @@ def command(
     Docker and Consul keep their versions; see `provision swarm upgrade` and `provision consul
     upgrade`. If a node does not come back healthy, fix the cause and run this command again.
     """
-    from provision.cluster.commands.node import OwnPlaybook, upgrade
-
     own = None
     if playbook:
         common = settings(ctx)
@@ -67,10 +66,6 @@ def command(
 
 def _hosts(common: Settings, file: Path, cluster: Cluster, names: Sequence[str]) -> list[str]:
     """Check a playbook, and return the named nodes, or else all for which it has a play."""
-    from provision.cli.ansible_cfg import ansible_settings
-    from provision.cli.playbook_reader import PlaybookReader
-    from provision.cli.rehearsal_vault import playbook_vault
-
     vault = common.passwords.vault = playbook_vault(common, ())
     reader = PlaybookReader([file], vault, ansible_settings(), {})
     inventory = reader.inventory([str(cluster.store.inventory)])
@@ -86,8 +81,6 @@ def _hosts(common: Settings, file: Path, cluster: Cluster, names: Sequence[str])
 
 
 def _play(common: Settings, file: Path, cluster: Cluster, name: str) -> int:
-    from provision.cli import play
-    from provision.cli.testing.runners import invoke
 
     copy = replace(common)
     copy.workspace = common.workspace

@@ -1,25 +1,21 @@
 """Open the selected cluster, and connect commands that change it to the executor."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import click
 
 from provision.cli.context import settings
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.commands.change import Target
-    from provision.cluster.steps.consent import Consent
-    from provision.cluster.steps.operation import Operation
-
-    OperationType = TypeVar("OperationType", bound=Operation)
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.commands.change import Target
+lazy from provision.cluster.executor.caller import Caller, DryRunFinished, calling
+lazy from provision.cluster.steps.consent import Consent
+lazy from provision.cluster.steps.operation import Operation
 
 delete_volumes_option = click.option(
     "--delete-volumes",
@@ -52,8 +48,6 @@ def _with_caller(function: Callable[..., Any], *, reports_dry_run: bool) -> Call
 
     @wraps(function)
     def run(*arguments: Any, **options: Any) -> Any:
-        from provision.cluster.executor.caller import Caller, DryRunFinished, calling
-
         ctx = click.get_current_context()
         caller = Caller(
             selection=settings(ctx),
@@ -76,9 +70,6 @@ def _with_caller(function: Callable[..., Any], *, reports_dry_run: bool) -> Call
 @contextmanager
 def open_target(ctx: click.Context) -> Iterator[Target]:
     """Yield the selected cluster for a command that changes it, and show that one's progress."""
-    from provision.cli.console import open_output
-    from provision.cluster.commands.change import Target
-
     with open_output(ctx) as output:
         yield Target(settings(ctx).workspace, settings(ctx).cluster, output)
 
@@ -89,15 +80,13 @@ def open_cluster(ctx: click.Context) -> Cluster:
     Raises:
         UsageError: the cluster does not exist, or has only plain machines.
     """
-    from provision.cluster.cluster import Cluster
-
     cluster = Cluster.open(settings(ctx).workspace, settings(ctx).cluster)
     cluster.require_nodes()
     return cluster
 
 
 @contextmanager
-def open_operation(
+def open_operation[OperationType: Operation](
     ctx: click.Context, kind: type[OperationType], *, complete: bool = True, exclusive: bool = True
 ) -> Iterator[OperationType]:
     """Start an operation on the selected cluster, and show its progress.
@@ -106,8 +95,6 @@ def open_operation(
         kind: the class of the operation, such as ``SwarmOperation``.
         complete, exclusive: the same as for ``Operation.open``.
     """
-    from provision.cli.console import open_output
-
     with (
         open_output(ctx) as output,
         kind.open(
@@ -124,8 +111,6 @@ def open_operation(
 
 def consent(*, yes: bool, delete_volumes: bool = False, option: str = "--yes") -> Consent:
     """Return the user's consent from the options. It asks for the rest on a terminal."""
-    from provision.cluster.steps.consent import Consent
-
     asks = bool(sys.stdin and sys.stdin.isatty())
     if ctx := click.get_current_context(silent=True):
         delete_volumes = delete_volumes or settings(ctx).delete_volumes

@@ -1,11 +1,8 @@
 """Decide which workspace and provision.yaml apply if another project has the cluster's name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -24,9 +21,8 @@ from provision.cluster.project.project_roles import copies_in
 from provision.cluster.project.workspace import own_workspace, workspace
 from provision.machines.places import WORKSPACE
 from provision.machines.store import ClusterStore
-
-if TYPE_CHECKING:
-    from provision.cluster.connections.machine_lookup import ClusterMachine
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.connections.machine_lookup import ClusterMachine
 
 _SWITCHES = ("insecure_consul", "has_consul", "autolock", "drain_managers")
 """The remembered settings that can change without removing a node."""
@@ -105,8 +101,6 @@ def admit_machine(options: Selection, cluster: str) -> None:
 
 def _replaced_settings(store: ClusterStore, file: ProjectFile) -> list[str]:
     """Return the names of the cluster's remembered settings that this command would change."""
-    from provision.cluster.cluster import Cluster
-
     cluster = Cluster.open(store.root, store.name)
     given = click.get_current_context().params
     switches = {**file.shape, **{key: value for key, value in given.items() if value is not None}}

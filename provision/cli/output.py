@@ -1,7 +1,5 @@
 """Print lines, tables and next steps."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Collection, Sequence
 

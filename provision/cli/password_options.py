@@ -1,14 +1,10 @@
 """The options that give passwords to the commands of a cluster, with Ansible's names."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import click
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 _LISTED_IN = ("up", "plan", "bootstrap", "verify", "status", "down", "run")
 """The commands whose help lists the options. All other commands accept them, too."""
@@ -60,7 +56,9 @@ def is_password_option(option: click.Parameter) -> bool:
     return isinstance(option, _Option)
 
 
-def password_options(take: Callable[[click.Context, str, Any], None]) -> Callable[[F], F]:
+def password_options[F: Callable[..., Any]](
+    take: Callable[[click.Context, str, Any], None],
+) -> Callable[[F], F]:
     """Return a decorator that adds the options.
 
     Parameters:
@@ -102,7 +100,7 @@ def take_passwords(ctx: click.Context, take: Callable[[click.Context, str, Any],
         take(ctx, option, value)
 
 
-def without_duplicates(function: F) -> F:
+def without_duplicates[F: Callable[..., Any]](function: F) -> F:
     """Remove the password options that a command defines itself, with its own meaning."""
     parameters = function.__click_params__  # type: ignore[attr-defined]
     own = {parameter.name for parameter in parameters if not isinstance(parameter, _Option)}

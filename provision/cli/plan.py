@@ -1,10 +1,8 @@
 """provision plan: show what `up` and `bootstrap` would change, without changing anything."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import click
 
@@ -17,13 +15,16 @@ from provision.cluster.model.changes import Kind, Verb
 from provision.errors import ProvisionError, UsageError
 from provision.notices import Notice, as_notice
 from provision.terminal import clean, quantity
-
-if TYPE_CHECKING:
-    from provision.cluster.commands.up.changes import UpPlan
-    from provision.cluster.model.declaration import Declaration
-    from provision.cluster.model.request import ClusterRequest
-
-F = TypeVar("F", bound=Callable[..., Any])
+lazy from provision.cli.machine_source import applicable_project
+lazy from provision.cli.rehearsal_vault import use_for_up
+lazy from provision.cluster.commands.plan import plan
+lazy from provision.cluster.commands.up.changes import UpPlan
+lazy from provision.cluster.commands.up.differences import removal_of
+lazy from provision.cluster.model.changes import RESTART_NOTE
+lazy from provision.cluster.model.declaration import Declaration
+lazy from provision.cluster.model.request import ClusterRequest
+lazy from provision.machines.store import ClusterStore
+lazy from provision.verify.checks.formation import forming_step
 
 _OPTIONS = (
     shape_options,
@@ -54,7 +55,7 @@ _OPTIONS = (
 )
 
 
-def up_options(function: F) -> F:
+def up_options[F: Callable[..., Any]](function: F) -> F:
     """Add the options that `up` and `plan` share."""
     for option in reversed(_OPTIONS):
         function = option(function)
@@ -65,10 +66,6 @@ def up_arguments(
     ctx: click.Context, options: Mapping[str, Any]
 ) -> tuple[ClusterRequest, dict[str, Any]]:
     """Return the request and the keyword arguments that the functions ``up`` and ``plan`` share."""
-    from provision.cli.machine_source import applicable_project
-    from provision.cli.rehearsal_vault import use_for_up
-    from provision.machines.store import ClusterStore
-
     project, shape = applicable_project(settings(ctx), options), dict(options)
     is_named_by_file = project.exists and bool(settings(ctx).file.sources)
     settings(ctx).passwords.is_adopting = bool(shape["servers"]) or is_named_by_file
@@ -113,8 +110,6 @@ def command(
       provision plan            # show the changes after an edit
       provision plan --nodes 5  # show what growing to five nodes does
     """
-    from provision.cluster.commands.plan import plan
-
     name = settings(ctx).cluster
     request, arguments = up_arguments(ctx, options)
     result = plan(settings(ctx).workspace, name, request, **arguments, progress=_show_waits)
@@ -145,8 +140,6 @@ def _show_waits(machine: str, line: str) -> None:
 
 
 def _next_steps(plan: UpPlan, options: Mapping[str, Any]) -> list[tuple[str, str]]:
-    from provision.cluster.commands.up.differences import removal_of
-    from provision.verify.checks.formation import forming_step
 
     commands, has_consul = [], plan.new.has_consul
     if any(change.verb not in ("update", "version", "undeclared") for change in plan.changes):
@@ -181,8 +174,6 @@ def _next_steps(plan: UpPlan, options: Mapping[str, Any]) -> list[tuple[str, str
 
 def show_whole(name: str, plan: UpPlan) -> None:
     """Show a plan with its effects, addresses and warnings."""
-    from provision.cluster.model.changes import RESTART_NOTE
-
     show(name, plan)
     for effect in plan.effects:
         paragraph(str(effect))

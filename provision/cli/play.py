@@ -1,13 +1,11 @@
 """provision play: run playbooks, with the options of ansible-playbook."""
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -42,13 +40,19 @@ from provision.cli.rehearsal_vault import playbook_vault
 from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.cli.vault_passwords import vault_options
 from provision.errors import DataError, InventoryError, UsageError
-
-if TYPE_CHECKING:
-    from provision.cli.playbook_reader import PlaybookReader
-    from provision.inventory import Inventory
-    from provision.runner.events import Subscriber
-    from provision.runner.options import RunOptions
-    from provision.transport.session import Sessions
+lazy from provision import report
+lazy from provision.cli.listing import Listing
+lazy from provision.cli.playbook_reader import PlaybookReader
+lazy from provision.cluster.project.workspace import pending_handlers_file
+lazy from provision.inventory import Inventory
+lazy from provision.playbook.errors import IgnoredKeyword
+lazy from provision.runner.events import Subscriber, Warned
+lazy from provision.runner.options import RunOptions
+lazy from provision.runner.run import run
+lazy from provision.testing import requirements
+lazy from provision.testing.tools import environment
+lazy from provision.transport.pool import SessionPool
+lazy from provision.transport.session import Sessions
 
 
 def _validate_profile(ctx: click.Context, option: click.Parameter, value: str | None) -> str | None:
@@ -77,8 +81,6 @@ def _reports_problems(command: Callable[..., int]) -> Callable[..., int]:
     def with_problems(*arguments: Any, code_quality: Path | None, **options: Any) -> int:
         if code_quality is None and not os.environ.get("GITHUB_ACTIONS"):
             return command(*arguments, problems=None, **options)
-        from provision import report
-
         with report.problems(code_quality) as problems:
             return command(*arguments, problems=problems, **options)
 
@@ -187,8 +189,6 @@ def command(
       provision play site.yml --check --diff  # show what would change
       provision play site.yml -i hosts.ini    # run on another inventory
     """
-    from provision.cli.playbook_reader import PlaybookReader
-
     settings(ctx).ansible_errors = True
     dask_cluster = scheduler_from(scheduler, scheduler_ca, scheduler_cert, scheduler_key)
     _use_requirements(ctx, playbooks[0], sources)
@@ -208,8 +208,6 @@ def command(
     is_listing = list_tasks or list_tags or list_hosts
     inventory = _read_inventory(reader, sources, whole, is_optional=is_listing and not strict)
     if is_listing:
-        from provision.cli.listing import Listing
-
         listing = Listing(
             inventory=inventory,
             limit=values["limit"],
@@ -223,8 +221,6 @@ def command(
     refuse_real_hosts(common, inventory)
     values.update(password=given.password, become_password=given.become_password)
     values.update(passwords(values))
-    from provision.transport.pool import SessionPool
-
     values["verbosity"] = common.verbosity
     values["strict"] = strict
     values.update(_stored_data(ctx, inventory, sources))
@@ -244,10 +240,6 @@ def command(
         stack.enter_context(guarded(inventory, loaded_playbooks))
         reader.use_vars_plugins(inventory)
         add_clusters_settings(common, inventory, loaded_playbooks)
-        from provision import report
-        from provision.playbook.errors import IgnoredKeyword
-        from provision.runner.events import Warned
-        from provision.runner.run import run
 
         arguments = _ansible_arguments(playbooks, sources, extra_vars, values)
         subscribers = [stack.enter_context(configured_console(common, configured, arguments))]
@@ -283,8 +275,6 @@ def _use_requirements(ctx: click.Context, playbook: Path, sources: Sequence[str]
     is_part_of_test = bool(settings(ctx).subscribers)  # A test has installed the requirements.
     if is_part_of_test or not rehearsed_inventory(settings(ctx), sources):
         return
-    from provision.testing import requirements
-    from provision.testing.tools import environment
 
     variables = requirements.of_project(playbook, read_settings(os.environ, warn=False))
     ctx.with_resource(environment(Path.cwd(), variables))
@@ -294,8 +284,6 @@ def _stored_data(
     ctx: click.Context, inventory: Inventory, sources: Sequence[str]
 ) -> dict[str, Any]:
     """Return the options for data that outlives the run. Redirect callback plugins if needed."""
-    from provision.cluster.project.workspace import pending_handlers_file
-
     common, configured = settings(ctx), ansible_settings()
     if isolation := common.isolation or isolation_of(inventory):
         ctx.with_resource(isolation.for_callbacks())
@@ -362,8 +350,6 @@ def _show_findings(findings: Sequence[DataError]) -> None:
 
 
 def _suggest_strict(findings: Sequence[DataError]) -> None:
-    from provision.playbook.errors import IgnoredKeyword
-
     if not all(isinstance(finding, IgnoredKeyword) for finding in findings):
         click.echo("hint: use --strict to treat these warnings as errors", err=True)
 
@@ -384,8 +370,6 @@ def _ask_step(task: str) -> str:
 
 def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleSettings) -> Any:
     """Return the options of the run, from the command line and from Ansible's settings."""
-    from provision.runner.options import RunOptions
-
     verbosity = max(values["verbosity"], configured.get("log_verbosity", 0))
     return RunOptions(
         vault=vault,
@@ -447,16 +431,12 @@ def _split(values: tuple[str, ...]) -> tuple[str, ...]:
 
 def _report_warnings(warnings: Sequence[str], reports: Sequence[Subscriber]) -> None:
     """Add warnings that have been printed already to the reports."""
-    from provision.runner.events import Warned
-
     for text in warnings:
-        for report in reports:
-            report(Warned(message=text))
+        for subscriber in reports:
+            subscriber(Warned(message=text))
 
 
 def _reporters(junit: Path | None, json_lines: Path | None) -> list[Any]:
-    from provision import report
-
     files = [(report.junit, junit), (report.json_lines, json_lines)]
     for _, file in files:
         if file is not None and file.is_dir():

@@ -1,13 +1,11 @@
 """Read the playbooks and the inventory of `provision play`."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -16,13 +14,19 @@ from provision.cli.cluster_inventory import WholeInventory, load_completed
 from provision.errors import DataError, PlaybookError, TemplateError
 from provision.inventory import Inventory, load_inventory
 from provision.inventory.variable_files import read_yaml
-
-if TYPE_CHECKING:
-    from provision.inventory import Vault
-    from provision.playbook.catalog import Catalog
-    from provision.playbook.model import Playbook
-    from provision.runner.options import RunOptions
-    from provision.transport.pool import SessionPool
+lazy from provision.cli.syntax_check import SyntaxCheck
+lazy from provision.inventory import Vault
+lazy from provision.playbook import load_playbook
+lazy from provision.playbook.catalog import Catalog
+lazy from provision.playbook.model import Playbook
+lazy from provision.runner.catalog import catalog
+lazy from provision.runner.connections.preconnect import preconnect
+lazy from provision.runner.options import RunOptions
+lazy from provision.runner.play.keywords import render_keywords
+lazy from provision.runner.variables.vars_plugins import VarsPlugins
+lazy from provision.templating import Templar
+lazy from provision.templating.plugins import PLUGINS
+lazy from provision.transport.pool import SessionPool
 
 
 class PlaybookReader:
@@ -88,8 +92,6 @@ class PlaybookReader:
 
     def playbooks(self) -> list[Playbook]:
         """Return the playbooks. Raises PlaybookError."""
-        from provision.playbook import load_playbook
-
         self._register_plugins()
         modules, roles = configured_catalog(self._configured), self._configured.roles_path
         playbooks = [
@@ -107,9 +109,6 @@ class PlaybookReader:
 
     def _with_hosts(self, playbook: Playbook) -> Playbook:
         """Return a playbook with its patterns rendered, except those that need a run's results."""
-        from provision.runner.play.keywords import render_keywords
-        from provision.templating import Templar
-
         templar, plays = Templar(vault=self._vault), list(playbook.plays)
         for index, play in enumerate(plays):
             with suppress(TemplateError):
@@ -123,8 +122,6 @@ class PlaybookReader:
         Raises:
             PlaybookError: contains all other mistakes. With ``strict``, it contains all mistakes.
         """
-        from provision.cli.syntax_check import SyntaxCheck
-
         self._register_plugins()
         # Playbooks include many files more than once, and nothing changes them during the check.
         read = functools.cache(self._yaml)
@@ -146,8 +143,6 @@ class PlaybookReader:
     def use_vars_plugins(self, inventory: Inventory) -> None:
         """Add the variables of vars plugins to an inventory. Call this after ``playbooks``."""
         if self._has_vars_plugins():
-            from provision.runner.variables.vars_plugins import VarsPlugins
-
             inventory.use_plugins(VarsPlugins(self._vault))
 
     def _may_have_plugins(self) -> bool:
@@ -157,15 +152,11 @@ class PlaybookReader:
         return bool(self._configured.get("vars_enabled")) or any(map(Path.is_dir, folders))
 
     def _register_plugins(self) -> None:
-        from provision.templating.plugins import PLUGINS
-
         PLUGINS.configure(self._plugin_folders)
         for path in self._paths:
             PLUGINS.add(path.parent)
 
     def _has_vars_plugins(self) -> bool:
-        from provision.templating.plugins import PLUGINS
-
         builtin_plugins = {"host_group_vars", "ansible.builtin.host_group_vars"}
         enabled_plugins = set(self._configured.get("vars_enabled", ())) - builtin_plugins
         return bool(enabled_plugins) or any(
@@ -176,8 +167,6 @@ class PlaybookReader:
         self, inventory: Inventory, options: RunOptions, pool: SessionPool
     ) -> list[Playbook]:
         """Return the playbooks, and connect to the hosts of the first play at the same time."""
-        from provision.runner.connections.preconnect import preconnect
-
         # Vars plugins may change how hosts are reached.
         if self._may_have_plugins() and self._has_vars_plugins():
             return self.playbooks()
@@ -190,8 +179,6 @@ class PlaybookReader:
 
 def configured_catalog(configured: AnsibleSettings) -> Catalog:
     """Return the module catalog with the configured search paths and rejected modules."""
-    from provision.runner.catalog import catalog
-
     modules = catalog()
     modules.foreign.set_path(
         configured.get("collections_path"),

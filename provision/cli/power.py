@@ -1,7 +1,5 @@
 """provision stop and provision start: switch a whole cluster off and on."""
 
-from __future__ import annotations
-
 import click
 
 from provision.cli.context import common_options, settings
@@ -11,6 +9,8 @@ from provision.cli.operation import (
     gated,
 )
 from provision.cli.output import steps
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.commands import power
 
 
 @click.command("stop")
@@ -27,9 +27,6 @@ def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
 
     A cluster with existing servers is refused, because provision cannot switch them on again.
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands import power
-
     name = settings(ctx).cluster
     with open_output(ctx) as output:
         machines = power.stop(
@@ -61,9 +58,6 @@ def start(ctx: click.Context, /, timeout: int) -> None:
     work and every service runs all its replicas. It does not wait for parts that `provision
     bootstrap` has not formed yet. Existing servers must be switched on already.
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands import power
-
     name = settings(ctx).cluster
     with open_output(ctx) as output:
         result = power.start(settings(ctx).workspace, name, output=output, timeout=timeout)

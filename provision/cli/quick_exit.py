@@ -4,8 +4,6 @@ This happens in the last exit handler. Python has then waited for all threads, a
 handlers have removed their temporary files.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import stat

@@ -1,13 +1,12 @@
 """provision recover: recover Consul or the swarm from permanent loss of quorum."""
 
-from __future__ import annotations
-
 import click
 
 from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import consent, gated, open_target
 from provision.cli.output import steps
+lazy from provision.cluster.commands import recover
 
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -32,8 +31,6 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
 
     Use this when the other servers are permanently lost. Refuses while there is a quorum.
     """
-    from provision.cluster.commands import recover
-
     with open_target(ctx) as target:
         recover.consul(target, consent(yes=yes))
     steps(
@@ -64,8 +61,6 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     cluster's state folder. Other remaining managers leave, and join again with `provision
     bootstrap`.
     """
-    from provision.cluster.commands import recover
-
     with open_target(ctx) as target:
         recover.swarm(target, node, consent(yes=yes))
     steps(
@@ -88,8 +83,6 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     The manager leaves the old swarm. Its outdated copy of the swarm's state and its swarm
     containers are removed. Refuses if it belongs to the recovered swarm, or to an unrelated one.
     """
-    from provision.cluster.commands import recover
-
     with open_target(ctx) as target:
         recover.manager(target, node, consent(yes=yes))
     steps([("provision bootstrap swarm", "join it to the swarm")])

@@ -1,10 +1,8 @@
 """Give a command the substitutes of a rehearsal, if and only if it acts on a rehearsal."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -13,9 +11,8 @@ from provision.cli.context import Settings
 from provision.cli.vault_passwords import vault_from
 from provision.cluster.inventories import vaults
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.inventory.vault import Vault
+lazy from provision.inventory.substitutes import VARIABLE, Substitutes
+lazy from provision.inventory.vault import Vault
 
 
 def playbook_vault(
@@ -48,8 +45,6 @@ def use_for_up(common: Settings, options: Mapping[str, Any], inventory: str) -> 
 
 def use_for_rehearsal(common: Settings, inventory: str) -> Vault:
     """Make the vault of a rehearsal that of the whole command, and return it."""
-    from provision.inventory.substitutes import VARIABLE, Substitutes
-
     given = common.passwords.vault
     vault = vaults.for_rehearsal(inventory, lambda: given or _configured_vault())
     if isinstance(vault, Substitutes) and given not in (None, vault):
@@ -73,15 +68,11 @@ def _configured_vault() -> Vault | None:
 
 def differences(vault: Vault | None) -> list[str]:
     """Return the last lines of a rehearsal about the secrets that substitutes have replaced."""
-    from provision.inventory.substitutes import Substitutes
-
     return vault.differences() if isinstance(vault, Substitutes) else []
 
 
 def refuse_ansible(vault: Vault, *, uses_ansible: bool) -> None:
     """Raise UsageError if ansible-playbook would have to read substitutes."""
-    from provision.inventory.substitutes import VARIABLE, Substitutes
-
     if uses_ansible and isinstance(vault, Substitutes):
         raise UsageError(
             f"ansible-playbook decrypts files itself, so it cannot use {vault.name}",

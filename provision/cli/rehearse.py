@@ -1,7 +1,5 @@
 """provision rehearse: run a playbook on machines that take the places of an inventory's servers."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 
@@ -10,6 +8,9 @@ import click
 from provision.cli.context import common_options
 from provision.cli.testing.options import test_options
 from provision.errors import UsageError
+lazy from provision.cli.testing.front_end import run_test
+lazy from provision.cli.testing.rehearsal_inputs import require_playbook
+lazy from provision.cli.testing.since import RECORDING, measure, record
 
 
 @click.command("rehearse", context_settings={"ignore_unknown_options": True})
@@ -74,9 +75,6 @@ def command(
       provision rehearse site.yml -i production --limit web
       provision rehearse site.yml --on try    # keep them as cluster "try"
     """
-    from provision.cli.testing.front_end import run_test
-    from provision.cli.testing.rehearsal_inputs import require_playbook
-
     require_playbook(options["arguments"])
     options |= {"releases": (release,) if release else (), "rehearsed": inventories}
     if since is None:
@@ -86,8 +84,6 @@ def command(
             options["arguments"] = (*options["arguments"], "--exit-on-change")
         run_test(ctx, **options)
         return 0
-
-    from provision.cli.testing.since import RECORDING, measure, record
 
     if RECORDING in os.environ:
         record(ctx, options)

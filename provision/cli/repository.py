@@ -1,22 +1,18 @@
 """The options that name a repository of backups, and the passwords of all backups."""
 
-from __future__ import annotations
-
 import os
 import sys
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 from provision.cli.context import settings
 from provision.cli.vault_passwords import password_from
 from provision.errors import DataError, UsageError
-
-if TYPE_CHECKING:
-    from provision.data.restic import Repository
-    from provision.inventory.vault import Vault
+lazy from provision.data.restic import Repository, location
+lazy from provision.inventory.vault import DEFAULT_ID, Vault, is_encrypted
+lazy from provision.machines.store import ClusterStore
 
 repository_option = click.option(
     "-r",
@@ -43,9 +39,6 @@ def open_repository(
     ctx: click.Context, named: str | None, file: str | None, *, creates: bool = False
 ) -> Repository:
     """Return the repository that the options name, and ask for its password if necessary."""
-    from provision.data.restic import Repository, location
-    from provision.machines.store import ClusterStore
-
     place = location(ClusterStore(settings(ctx).workspace, settings(ctx).cluster), named)
     password = _password(place, file, creates=creates)
     return Repository(place, password, partial(click.echo, err=True))
@@ -98,8 +91,6 @@ def vault_to_read(backup: Path, option: str, file: str | None = None) -> Vault |
     Raises:
         DataError: there is no password, and standard input is not a terminal.
     """
-    from provision.inventory.vault import is_encrypted
-
     try:
         with backup.open("rb") as stream:
             needs_password = is_encrypted(stream.read(64))
@@ -117,8 +108,6 @@ def vault_to_read(backup: Path, option: str, file: str | None = None) -> Vault |
 
 def _file_vault(file: str | None, *, confirm: bool) -> Vault | None:
     """Return a vault with the password from a file, the environment or the terminal, or None."""
-    from provision.inventory.vault import DEFAULT_ID, Vault
-
     if file is not None:
         password = password_from(file, "backup")
     else:

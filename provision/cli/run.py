@@ -1,12 +1,10 @@
 """provision run: run one module or command on hosts, as the `ansible` command does."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -25,10 +23,17 @@ from provision.cli.isolation import password_store
 from provision.cli.rehearsal_vault import playbook_vault
 from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.errors import PlaybookError, UsageError
-
-if TYPE_CHECKING:
-    from provision.playbook.model import Playbook
-    from provision.runner.events import Event, HostFinished
+lazy from provision.cli.playbook_reader import configured_catalog
+lazy from provision.located import parse_yaml
+lazy from provision.playbook import load_playbook
+lazy from provision.playbook.model import Playbook
+lazy from provision.report.results import failure_message, serialized
+lazy from provision.report.text import diff_lines, one_line
+lazy from provision.runner.events import Event, HostFinished, Status, Warned
+lazy from provision.runner.options import RunOptions
+lazy from provision.runner.run import run
+lazy from provision.terminal import clean
+lazy from provision.transport.pool import SessionPool
 
 _COMMANDS = frozenset({"command", "raw", "script", "shell"})
 """Modules whose output is shown as text."""
@@ -78,10 +83,6 @@ def command(
       provision run web -i hosts.ini -b -m service -a "name=nginx state=restarted"
       provision run all -CD -m template -a "src=motd.j2 dest=/etc/motd" -e a=1
     """
-    from provision.runner.options import RunOptions
-    from provision.runner.run import run
-    from provision.transport.pool import SessionPool
-
     if words or (module == "command" and not arguments):
         # A complete command would lack options such as --check and -i, and so do something else.
         example = shlex.join(["-a", " ".join(words) or "uptime"])
@@ -137,10 +138,6 @@ def command(
 
 def _playbook(pattern: str, module: str, arguments: str, configured: AnsibleSettings) -> Playbook:
     """Return a playbook with one task. Paths in it are relative to the current folder."""
-    from provision.cli.playbook_reader import configured_catalog
-    from provision.located import parse_yaml
-    from provision.playbook import load_playbook
-
     parameters: Any = arguments
     if arguments.startswith("{"):
         with suppress(ValueError):  # Templates and some commands begin with a brace, too.
@@ -165,18 +162,12 @@ class _HostOutput:
         self._one_line = one_line
 
     def __call__(self, event: Event) -> None:
-        from provision.runner.events import HostFinished, Warned
-
         if isinstance(event, Warned):
             click.echo(f"[WARNING]: {event.message}", err=True)
         elif isinstance(event, HostFinished):
             self._show(event)
 
     def _show(self, event: HostFinished) -> None:
-        from provision.report.results import failure_message, serialized
-        from provision.report.text import diff_lines, one_line
-        from provision.runner.events import Status
-        from provision.terminal import clean
 
         result = event.result
         failed = event.status in (Status.FAILED, Status.UNREACHABLE)

@@ -1,23 +1,20 @@
 """Options of `up` and `plan` that describe a cluster."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import click
 
 from provision.cluster.model import sizes
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.model.request import ClusterRequest
-    from provision.cluster.project.project_file import ProjectFile
-    from provision.machines.store import ClusterStore
-
-F = TypeVar("F", bound=Callable[..., Any])
+lazy from provision.cli.ansible_cfg import ansible_settings
+lazy from provision.cluster.model.request import ClusterRequest
+lazy from provision.cluster.project.project_file import ProjectFile
+lazy from provision.cluster.servers import read_servers
+lazy from provision.cluster.servers.arguments import refuse_lost_inventories
+lazy from provision.machines.store import ClusterStore
 
 
 class _Size(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
@@ -127,7 +124,7 @@ _OPTIONS = (
 )
 
 
-def shape_options(function: F) -> F:
+def shape_options[F: Callable[..., Any]](function: F) -> F:
     """Add the options that describe a cluster. ``request_from`` reads them."""
     for option in reversed(_OPTIONS):
         function = option(function)
@@ -154,9 +151,6 @@ def request_from(
     options: Mapping[str, Any], project: ProjectFile, store: ClusterStore | None = None
 ) -> ClusterRequest:
     """Return the request that the options make. Missing values come from provision.yaml."""
-    from provision.cluster.model.request import ClusterRequest
-    from provision.cluster.servers import read_servers
-
     values = {**project.shape, **{key: v for key, v in options.items() if v is not None}}
     servers = values.pop("servers", ())
     if not servers and not project.machines:
@@ -174,9 +168,6 @@ def request_from(
 
 def declared_servers(project: ProjectFile, store: ClusterStore | None) -> tuple[str, ...]:
     """Return the servers and inventories of provision.yaml. Raises an error for a missing one."""
-    from provision.cli.ansible_cfg import ansible_settings
-    from provision.cluster.servers.arguments import refuse_lost_inventories
-
     if all(Path(text).exists() for text in project.servers):
         return project.servers
     state = store.read() if store else None

@@ -1,7 +1,5 @@
 """provision snapshot: save all machines of a cluster, and go back to them."""
 
-from __future__ import annotations
-
 import json
 
 import click
@@ -12,6 +10,12 @@ from provision.cli.operation import consent, gated
 from provision.cli.output import progress, steps, table
 from provision.notices import Notice
 from provision.terminal import clean
+lazy from provision import grouping
+lazy from provision.cli.console import open_output
+lazy from provision.cluster import snapshot_files
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.commands import snapshot
+lazy from provision.errors import DataError
 
 
 @click.group("snapshot", cls=CommandGroup)
@@ -40,9 +44,6 @@ def save(ctx: click.Context, /, name: str, force: bool) -> None:
 
     All machines pause while their disks are copied. A cluster with existing servers is refused.
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands import snapshot
-
     common = settings(ctx)
     with open_output(ctx) as output:
         snapshot.save(common.workspace, common.cluster, name, replaces=force, output=output)
@@ -70,9 +71,6 @@ def restore(ctx: click.Context, /, name: str, yes: bool, timeout: int) -> None:
     Removed machines come back, and newer ones are destroyed. The machines boot as after a power
     cut, and this command returns when the cluster is healthy. The snapshot stays.
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands import snapshot
-
     common = settings(ctx)
     with open_output(ctx) as output:
         snapshot.restore(
@@ -90,11 +88,6 @@ def restore(ctx: click.Context, /, name: str, yes: bool, timeout: int) -> None:
 @click.pass_context
 def ls(ctx: click.Context, /, as_json: bool) -> None:
     """List the cluster's snapshots."""
-    from provision import grouping
-    from provision.cluster import snapshot_files
-    from provision.cluster.cluster import Cluster
-    from provision.errors import DataError
-
     store = Cluster.open_for_playbooks(settings(ctx).workspace, settings(ctx).cluster).store
     snapshots = []
     for name in snapshot_files.names(store):
@@ -121,6 +114,4 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
 @gated
 def rm(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Remove snapshots. The machines stay as they are."""
-    from provision.cluster.commands import snapshot
-
     snapshot.remove(settings(ctx).workspace, settings(ctx).cluster, names, progress)

@@ -1,7 +1,5 @@
 """Propose a project's file of substitutes, from the names that can be read without a password."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

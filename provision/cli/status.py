@@ -1,12 +1,10 @@
 """provision status: show the nodes, the services, the failed checks, and how to repair them."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections import Counter
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -15,13 +13,12 @@ from provision.cli.context import common_options, settings
 from provision.cli.output import heading, node_table, paragraph, steps, table
 from provision.notices import Notice
 from provision.terminal import clean, quantity
-
-if TYPE_CHECKING:
-    from provision.access.view import Finding
-    from provision.cli.context import Settings
-    from provision.cluster.commands.status import Status
-    from provision.verify.checks.published import Service
-    from provision.verify.diagnosis import Diagnosis
+lazy from provision.access.view import Finding
+lazy from provision.cli.context import Settings
+lazy from provision.cluster.commands.status import Explanations, Status, status
+lazy from provision.verify import remedies
+lazy from provision.verify.checks.published import Service
+lazy from provision.verify.diagnosis import Diagnosis
 
 _REFRESH_INTERVAL = 2.0
 """Seconds between two updates with --watch."""
@@ -51,8 +48,6 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
       provision status --watch
       provision status --json
     """
-    from provision.cluster.commands.status import status
-
     exit_code = 0
     try:
         while True:
@@ -148,8 +143,6 @@ def _show_checks(status: Status, options: Settings) -> None:
 
     With -v, also show the checks that passed, and every consequence.
     """
-    from provision.cluster.commands.status import Explanations
-
     explanations = Explanations(status.nodes)
     diagnoses = status.diagnoses(explanations)
     causes = [d for d in diagnoses if d.head.finding.is_cause or d.head.finding.explains]
@@ -204,8 +197,6 @@ def _folded(consequences: list[str]) -> list[str]:
 
 
 def _document(status: Status) -> dict[str, Any]:
-    from provision.verify import remedies
-
     return {
         "cluster": status.cluster.name,
         "driver": status.cluster.driver.name,

@@ -1,11 +1,8 @@
 """provision swarm: manage the swarm's tokens, certificates, autolock, upgrades and backups."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -23,9 +20,12 @@ from provision.cli.output import steps, table
 from provision.cli.repository import vault_to_read, vault_to_write
 from provision.cli.vault_passwords import vault_from, vault_options
 from provision.notices import Notice
-
-if TYPE_CHECKING:
-    from provision.cluster.swarm.upgrade import Upgrade
+lazy from provision.access.swarm import answering_manager, members
+lazy from provision.cluster.commands import swarm
+lazy from provision.cluster.steps.operation import SwarmOperation
+lazy from provision.cluster.swarm.backup import read_backup
+lazy from provision.cluster.swarm.credentials import mask, read_tokens
+lazy from provision.cluster.swarm.upgrade import Upgrade
 
 _PASSWORD_OPTION = "--vault-password-file"
 
@@ -55,9 +55,6 @@ def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
     Use them to join nodes that provision does not manage. Keep the manager token secret: anyone who
     has it can control the swarm.
     """
-    from provision.cluster.steps.operation import SwarmOperation
-    from provision.cluster.swarm.credentials import mask, read_tokens
-
     with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
         join_tokens = read_tokens(operation)
     visible_tokens = {
@@ -84,8 +81,6 @@ def rotate_tokens(ctx: click.Context, /, role: str) -> None:
 
     Nodes that have joined stay in the swarm. `provision swarm tokens --show` prints the new tokens.
     """
-    from provision.cluster.commands import swarm
-
     with open_target(ctx) as target:
         swarm.rotate_tokens(target, role)
 
@@ -100,8 +95,6 @@ def rotate_ca(ctx: click.Context, /) -> None:
     Waits until every node has a new certificate. Services are not interrupted. The join tokens
     change as well. Refuses if a node does not respond.
     """
-    from provision.cluster.commands import swarm
-
     with open_target(ctx) as target:
         swarm.rotate_authority(target)
 
@@ -120,8 +113,6 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     Warning: while autolock is on, `provision recover swarm` is impossible, and backups cannot save
     the services. Take a backup before you turn it on.
     """
-    from provision.cluster.commands import swarm
-
     with open_target(ctx) as target:
         swarm.set_autolock(target, enabled=state == "on")
     secrets = open_cluster(ctx).store.secrets
@@ -143,8 +134,6 @@ def autolock(ctx: click.Context, /, state: str) -> None:
 @gated
 def unlock(ctx: click.Context, /) -> None:
     """Unlock managers that have restarted."""
-    from provision.cluster.commands import swarm
-
     with open_target(ctx) as target:
         was_locked = swarm.unlock(target)
     if not was_locked:
@@ -162,8 +151,6 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
 
     Old keys are kept, because a manager that is down during the rotation still needs one.
     """
-    from provision.cluster.commands import swarm
-
     with open_target(ctx) as target:
         key = swarm.unlock_key(target, rotate=rotate)
     click.echo(key if show else f"{key[:12]}…")
@@ -191,10 +178,6 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
 
     If the upgrade of a node fails, fix the cause and run this command again to continue.
     """
-    from provision.access.swarm import answering_manager, members
-    from provision.cluster.commands import swarm
-    from provision.cluster.steps.operation import SwarmOperation
-
     header = ("NODE", "ROLE", "DOCKER", "CHANGES")
     rows: list[Sequence[str]] = []
 
@@ -249,8 +232,6 @@ def backup(
 
     The command refuses while autolock is on, because Docker cannot restore such a backup.
     """
-    from provision.cluster.commands import swarm
-
     vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     vault = vault or vault_to_write(_PASSWORD_OPTION)
     with open_target(ctx) as target:
@@ -290,9 +271,6 @@ def restore(
 
     Tasks start on the nodes that have their volumes; the command names those that cannot.
     """
-    from provision.cluster.commands import swarm
-    from provision.cluster.swarm.backup import read_backup
-
     vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     archive = read_backup(file, vault or vault_to_read(file, _PASSWORD_OPTION))
     with open_target(ctx) as target:

@@ -4,8 +4,6 @@ This also checks the files and roles of ``include_tasks`` and ``include_role``, 
 contain templates. A run reads them only when it reaches these tasks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,13 +1,12 @@
 """provision test: test a playbook or a role on a throwaway cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click
 
 from provision.cli.context import common_options
 from provision.cli.testing.options import test_options
+lazy from provision.cli.testing.front_end import run_test
 
 
 @click.command("test", context_settings={"ignore_unknown_options": True})
@@ -52,6 +51,4 @@ def command(ctx: click.Context, /, **options: Any) -> None:
       provision test site.yml
       provision test roles/nginx --plain  # omit Docker and Consul
     """
-    from provision.cli.testing.front_end import run_test
-
     run_test(ctx, **options)

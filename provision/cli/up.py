@@ -1,10 +1,8 @@
 """provision up: create a cluster's machines, and install Docker and Consul on them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -16,9 +14,12 @@ from provision.cli.operation import consent, gated
 from provision.cli.output import heading, node_table, paragraph, steps
 from provision.cli.plan import counted, show, show_whole, up_arguments, up_options
 from provision.terminal import clean
-
-if TYPE_CHECKING:
-    from provision.cluster.up import Up
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.inventories.machines import hosts_without_machines
+lazy from provision.cluster.model.declaration import PLAIN
+lazy from provision.cluster.survey import versions
+lazy from provision.cluster.up import Up, up
+lazy from provision.verify.checks.formation import forming_step
 
 _HEADINGS = {
     "Common options": ("--nodes", "--managers", "--cpus", "--memory", "--check", "--yes"),
@@ -80,9 +81,6 @@ def command(ctx: click.Context, /, **options: Any) -> None:
 
 def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
     """Create or update the selected cluster, given the values of the command's options."""
-    from provision.cli.console import open_output
-    from provision.cluster.up import up
-
     name, options = settings(ctx).cluster, dict(values)
     yes, delete_volumes = options.pop("yes"), options.pop("delete_volumes")
     timeout = options.pop("timeout")
@@ -103,10 +101,6 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
 
 
 def _show(result: Up, *, installed: bool) -> None:
-    from provision.cluster.inventories.machines import hosts_without_machines
-    from provision.cluster.model.declaration import PLAIN
-    from provision.cluster.survey import versions
-    from provision.verify.checks.formation import forming_step
 
     cluster = result.cluster
     machines = cluster.as_machines().nodes

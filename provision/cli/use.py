@@ -1,12 +1,14 @@
 """provision use: select the cluster for all following commands, or print the selected one."""
 
-from __future__ import annotations
-
 import click
 
 from provision.cli.context import common_options, complete_clusters, settings
 from provision.errors import UsageError, did_you_mean
 from provision.notices import Notice
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.project.project_file import FILE
+lazy from provision.cluster.project.workspace import select_cluster, workspaces
+lazy from provision.machines.store import ClusterStore
 
 
 @click.command("use")
@@ -20,11 +22,6 @@ def command(ctx: click.Context, /, name: str | None) -> None:
     the current folder, the cluster selected with this command, and finally `swarm`. Without NAME,
     this command prints the current cluster.
     """
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.project.project_file import FILE
-    from provision.cluster.project.workspace import select_cluster, workspaces
-    from provision.machines.store import ClusterStore
-
     if name is None:
         click.echo(Cluster.open(settings(ctx).workspace, settings(ctx).cluster).name)
         return

@@ -1,11 +1,9 @@
 """The -e / --extra-vars option, in the format of ansible-playbook."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import click
 
@@ -14,14 +12,13 @@ from provision.cli.context import Settings
 from provision.cli.rehearsal_vault import use_for_rehearsal
 from provision.cluster.inventories import passwords
 from provision.errors import DataError, Location, PlaybookError, UsageError
+lazy from provision.inventory.variable_files import EXTRA_VARS_FILES, read_yaml
+lazy from provision.inventory.vault import Vault
+lazy from provision.located import parse_yaml, trust
+lazy from provision.playbook.arguments import parse_text
 
-if TYPE_CHECKING:
-    from provision.inventory.vault import Vault
 
-F = TypeVar("F", bound=Callable[..., Any])
-
-
-def extra_vars_option(function: F) -> F:
+def extra_vars_option[F: Callable[..., Any]](function: F) -> F:
     """Add the repeatable -e option. ``parse_extra_vars`` reads it."""
     return click.option(
         "-e",
@@ -66,8 +63,6 @@ def cluster_extra_vars(values: tuple[str, ...], common: Settings | None = None) 
 
 
 def _parse(value: str, vault: Vault | None) -> dict[str, Any]:
-    from provision.inventory.variable_files import EXTRA_VARS_FILES, read_yaml
-    from provision.located import parse_yaml
 
     if value.startswith("@"):
         file = _file(value[1:])
@@ -99,13 +94,9 @@ def _file(name: str) -> Path:
 
 def _pairs(value: str) -> dict[str, str]:
     """Parse ``key=value`` pairs like the arguments of a task, as ansible-playbook does."""
-    from provision.located import trust
-
     # The full parser imports Jinja, which would delay the connections.
     if simple_pair := re.fullmatch(r"([A-Za-z_]\w*)=([\w./:,@-]*)", value):
         return {simple_pair[1]: trust(simple_pair[2])}
-    from provision.playbook.arguments import parse_text
-
     try:
         pairs, rest = parse_text(value, Location("--extra-vars"), lambda key: True)
     except PlaybookError as error:

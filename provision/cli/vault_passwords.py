@@ -1,12 +1,10 @@
 """The options for vault passwords, with the names that ansible-playbook uses."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import click
 
@@ -14,17 +12,13 @@ from provision import processes, text_files
 from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings, read_settings
 from provision.cli.password_options import without_duplicates
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.inventory.vault import Vault
-
-F = TypeVar("F", bound=Callable[..., Any])
+lazy from provision.inventory.vault import Vault
 
 _DEFAULT_ID = "default"
 _PROMPT_SOURCE = "prompt"
 
 
-def vault_options(function: F) -> F:
+def vault_options[F: Callable[..., Any]](function: F) -> F:
     """Add the vault password options to a command. ``vault_from`` reads their values."""
     for option in (
         click.option(
@@ -96,8 +90,6 @@ def _vault(
         sources.append((_DEFAULT_ID, _PROMPT_SOURCE))
     if not sources:
         return None
-    from provision.inventory.vault import Vault
-
     passwords: dict[str, str] = {}
     for number, (name, source) in enumerate(sources, 1):
         passwords[f"{name}-{number}" if name in passwords else name] = _password(name, source)

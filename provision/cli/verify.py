@@ -1,13 +1,10 @@
 """provision verify: check that a cluster works, and print the results."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict
 from operator import itemgetter
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -16,11 +13,17 @@ from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.output import steps
 from provision.terminal import clean, quantity
-
-if TYPE_CHECKING:
-    from provision.cluster.commands.status import NodeStatus
-    from provision.report.command_output import CommandOutput, PhaseOutput
-    from provision.verify.results import CheckResult, OwnFailure
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.commands.sharing import origin as origins
+lazy from provision.cluster.commands.status import NodeStatus, repair
+lazy from provision.cluster.commands.verify import verify
+lazy from provision.cluster.survey.node_faults import Explanations
+lazy from provision.machines.store import ClusterStore
+lazy from provision.report.command_output import CommandOutput, PhaseOutput
+lazy from provision.report.narration import Line
+lazy from provision.report.record import CheckRecord
+lazy from provision.testing.verdict import OwnTestRecord, own_summary
+lazy from provision.verify.results import CheckResult, OwnFailure, findings_of
 
 
 @click.command("verify")
@@ -79,9 +82,6 @@ def command(
       provision verify tests/              # also run your own tests
       provision verify --junit report.xml  # write a report for CI
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands.verify import verify
-
     common = settings(ctx)
     builtin = not no_builtin and not any("::" in str(path) for path in paths)
     with open_output(ctx) as output:
@@ -102,9 +102,6 @@ def command(
         )
         report.end()
     if common.record:
-        from provision.report.record import CheckRecord
-        from provision.testing.verdict import OwnTestRecord
-
         common.record.notices += verdict.notices
         own_results = set(verdict.own_results)
         for result in verdict.results:
@@ -116,18 +113,11 @@ def command(
         click.secho(line, fg="red")
     summary = _summary(verdict.results)
     if builtin and paths:
-        from provision.testing.verdict import own_summary
-
         summary += f"; {own_summary(result.outcome for result in verdict.own_results)}"
     if verdict.left_out:
         summary += f"; {clean(verdict.left_out)}"
     click.secho(summary, fg="red" if failed_checks else "green", bold=True)
     if failed_checks:
-        from provision.cluster.commands.sharing import origin as origins
-        from provision.cluster.commands.status import repair
-        from provision.machines.store import ClusterStore
-        from provision.verify.results import findings_of
-
         origin = origins.read(ClusterStore(common.workspace, common.cluster))
         if command := repair(
             report.relevant_nodes,
@@ -173,9 +163,6 @@ class _AreaReport:
 
     def add(self, result: CheckResult) -> None:
         """Show a result."""
-        from provision.report.narration import Line
-        from provision.verify.results import OwnFailure, findings_of
-
         phase, results = self._phase(result.area), self._results[result.area]
         results.append(result)
         node = f" [{result.node}]" if result.node else ""
@@ -214,15 +201,11 @@ class _AreaReport:
             self._show_failure(result.area, [result.title, *lines])
 
     def _show_failure(self, area: str, lines: Sequence[str]) -> None:
-        from provision.report.narration import Line
-
         for number, line in enumerate(map(self._with_cluster, lines)):
             styled = Line(f"      {line}") if number else Line(f"FAIL  {line}", "failed")
             self._phases[area].write([styled])
 
     def _set_nodes(self, nodes: Sequence[NodeStatus]) -> None:
-        from provision.cluster.survey.node_faults import Explanations
-
         self.nodes = nodes
         self.relevant_nodes = [
             node for node in nodes if self._builtin or node.state != "running" or node.problem

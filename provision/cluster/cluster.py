@@ -1,7 +1,5 @@
 """Open a cluster: its saved state, its driver and its nodes."""
 
-from __future__ import annotations
-
 import base64
 import dataclasses
 import os
@@ -11,7 +9,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.access.consul_tokens import ConsulTokens
@@ -37,9 +35,16 @@ from provision.machines.store import ClusterState, ClusterStore, MachineRecord
 from provision.transport.session import Request, Sessions
 from provision.transport.ssh_arguments import with_arguments
 from provision.transport.target import Become, Target
-
-if TYPE_CHECKING:
-    from provision.inventory import Inventory
+lazy from provision.cluster.inventories import merged
+lazy from provision.cluster.model.inventory_file import (
+    CONSUL_TOKENS,
+    host_variables,
+    inventory_text,
+    migrate,
+)
+lazy from provision.inventory import Inventory, load_inventory
+lazy from provision.inventory.consul import ClusterConsul, ConsulNode
+lazy from provision.located import trust
 
 
 @dataclass(slots=True)
@@ -236,16 +241,12 @@ class Cluster:
         """Use a ``provision.yaml`` and the variables of ``-e`` in this command only."""
         self.project = project or ProjectFile()
         if self.project.variables and self.declaration.inventory_machines:
-            from provision.cluster.inventories import merged
-
             kept = merged.for_machines(self.store, self.declaration, self.project.variables)
             self.project = dataclasses.replace(self.project, variables=kept)
         self.variables = {**self.project.variables, **(extra or {})}
 
     def inventory(self) -> Inventory:
         """Load the inventory. A ``provision.yaml`` replaces the variables of an earlier one."""
-        from provision.cluster.inventories import merged
-
         inventory = merged.load(self.store, self.declaration)
         self.set_connections(inventory)
         if self.project.exists:
@@ -254,9 +255,6 @@ class Cluster:
 
     def inventory_of_machines(self) -> Inventory:
         """Return all machines with only their logins and proxies, for playbooks/rehearsal/."""
-        from provision.cluster.model.inventory_file import host_variables
-        from provision.inventory import load_inventory
-
         machines, inventory = self.as_machines(), load_inventory([])
         for node in machines.nodes:
             variables = host_variables(node, machines.endpoints[node.name], self.store.known_hosts)
@@ -267,8 +265,6 @@ class Cluster:
 
     def set_connections(self, inventory: Inventory) -> None:
         """Update how playbooks connect. On an inventory's machines, they reach no other host."""
-        from provision.cluster.model.inventory_file import migrate
-
         migrate(inventory, self.endpoints, self.store)
         # A guest may have access to the nodes, but not to the vault.
         inventory.has_optional_passwords = self.store.imported.exists()
@@ -281,9 +277,6 @@ class Cluster:
             }
 
     def _add_consul_tokens(self, inventory: Inventory) -> None:
-        from provision.cluster.model.inventory_file import CONSUL_TOKENS
-        from provision.inventory.consul import ClusterConsul, ConsulNode
-        from provision.located import trust
 
         for name, template in CONSUL_TOKENS.items():  # An earlier release did not write them.
             inventory.groups["all"].vars.setdefault(name, trust(str(template)))
@@ -302,9 +295,6 @@ class Cluster:
 
     def save(self) -> None:
         """Write the state and the files that are generated from it, such as the inventory."""
-        # This imports PyYAML, which takes 30 ms and is not needed to read a cluster.
-        from provision.cluster.model.inventory_file import CONSUL_TOKENS, inventory_text
-
         specs = {spec.name: spec for spec in self.declaration.specs()}
         endpoints = self.as_machines().endpoints
         if self.has_consul:

@@ -1,16 +1,11 @@
 """Load a cluster's inventory once for the many questions about single nodes."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from threading import Lock
-from typing import TYPE_CHECKING
 
 from provision.cluster.cluster import Cluster
-
-if TYPE_CHECKING:
-    from provision.inventory import Inventory
+lazy from provision.inventory import Inventory
 
 _loaded: deque[tuple[Cluster, object, Inventory]] = deque(maxlen=2)
 """The latest inventories. A plan compares a cluster before and after its changes."""

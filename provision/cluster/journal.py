@@ -4,8 +4,6 @@ Each entry is a file in the cluster's directory, with the same name and format i
 What another machine has to see is on the nodes, and ``executor.unfinished`` lists both.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,18 +1,18 @@
 """The variables that the playbooks would see on a node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import names
 from provision.cluster.inventory_cache import cached
 from provision.errors import Location, ProvisionError, TemplateError
-
-if TYPE_CHECKING:
-    from provision.inventory import Host, Inventory
+lazy from provision.cluster.inventories import merged, source
+lazy from provision.cluster.inventories.secrets import from_vault
+lazy from provision.cluster.inventories.source import scope_of, without_excerpts
+lazy from provision.inventory import Host, Inventory
+lazy from provision.templating.undefined import Undecryptable
 
 HIDDEN = "***"
 
@@ -29,9 +29,6 @@ def declared_variables(cluster: Cluster, name: str) -> dict[str, Any]:
     inventory, host = _find(cluster, name)
     variables = {**inventory.variables(host), **cluster.variables}
     if templates := [key for key in variables if names.is_setting(key) and _is_raw(variables[key])]:
-        from provision.cluster.inventories.source import without_excerpts
-        from provision.templating.undefined import Undecryptable
-
         scope = _scope(cluster, inventory, host)
         for key in templates:
             try:
@@ -46,7 +43,6 @@ def declared_variables(cluster: Cluster, name: str) -> dict[str, Any]:
 
 def vault_texts(cluster: Cluster, name: str, prefix: str) -> set[str]:
     """Return the texts in those settings of a node that have a prefix and come from a vault."""
-    from provision.cluster.inventories.secrets import from_vault
 
     def texts(value: Any) -> Iterator[str]:
         if isinstance(value, Mapping | list):
@@ -79,8 +75,6 @@ def written_variables(cluster: Cluster, name: str) -> dict[str, Any]:
 
 def place_of(cluster: Cluster, name: str, variable: str) -> Location | None:
     """Return where the inventories set a variable of a node."""
-    from provision.cluster.inventories import source
-
     return source.place_of(*_find(cluster, name), variable)
 
 
@@ -90,8 +84,6 @@ def setting(cluster: Cluster, name: str, variable: str, default: Any = None) -> 
     Raises:
         ProvisionError: an inventory cannot be read, or the variable cannot be rendered.
     """
-    from provision.cluster.inventories.source import without_excerpts
-
     inventory, host = _find(cluster, name)
     value = {**inventory.variables(host), **cluster.variables}.get(variable, default)
     if not _is_raw(value):
@@ -122,16 +114,12 @@ def require_readable(cluster: Cluster) -> None:
 
 
 def _find(cluster: Cluster, name: str) -> tuple[Inventory, Host]:
-    from provision.inventory import Host
-
     inventory = cached(cluster, _load)
     return inventory, inventory.hosts.get(name) or Host(name)
 
 
 def _load(cluster: Cluster) -> Inventory:
     """Return the inventory with the nodes that are not saved yet."""
-    from provision.cluster.inventories import merged
-
     inventory = cluster.inventory()
     if any(node.inventory for node in cluster.declaration.nodes):
         merged.add_planned_nodes(inventory, cluster.store, cluster.declaration)
@@ -146,8 +134,6 @@ def _is_raw(value: Any) -> bool:
 
 
 def _scope(cluster: Cluster, inventory: Inventory, host: Host) -> Mapping[str, Any]:
-    from provision.cluster.inventories.source import scope_of
-
     addresses = _addresses(cluster, inventory)
     return scope_of(inventory, host, cluster.variables, inventory.vault, addresses)
 

@@ -8,8 +8,6 @@ CLUSTER/snapshots/
     .restoring              the name of the snapshot whose restore has not finished
 """
 
-from __future__ import annotations
-
 import json
 import re
 import secrets

@@ -1,7 +1,5 @@
 """Create or resize a cluster from a program. ``commands/up/`` has the code."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ Every location in a document is a ``GuardedLocation``, and an error passes its t
 location. So a check can quote what it likes, as long as it says where the mistake is.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

@@ -6,8 +6,6 @@ Source: https://docs.docker.com/reference/compose-file/services/ and
 https://docs.docker.com/reference/api/engine/ (ContainerSpec.Privileges)
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ Objects that exist are not created again, so only new ones must follow the rules
 Source: moby/swarmkit (manager/controlapi)
 """
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import re

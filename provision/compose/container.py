@@ -1,7 +1,5 @@
 """Translate a service's container settings into the ContainerSpec of the Engine's API."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL

@@ -1,7 +1,5 @@
 """Read compose files, replace their variables and merge them into one document."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping, Sequence

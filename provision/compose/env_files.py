@@ -5,8 +5,6 @@ refused until the Compose file chooses one, unless it already runs. The assignme
 stack` refuses are read as by `docker compose`, so a new line never changes the meaning of others.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Source: https://docs.docker.com/reference/compose-file/services/
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 Source: https://docs.docker.com/reference/cli/docker/image/tag/
 """
 
-from __future__ import annotations
-
 import re
 
 from provision.compose.section import Section

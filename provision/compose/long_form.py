@@ -5,8 +5,6 @@ The expanded files can be merged, because they no longer depend on the folders t
 Source: https://docs.docker.com/reference/compose-file/services/
 """
 
-from __future__ import annotations
-
 import ipaddress
 import posixpath
 import re

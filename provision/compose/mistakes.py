@@ -1,7 +1,5 @@
 """Collect the mistakes of a stack, so that one run reports all of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field

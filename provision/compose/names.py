@@ -5,8 +5,6 @@ therefore end with a hash of the content: new content creates a new secret, and 
 removed as soon as no service uses it.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

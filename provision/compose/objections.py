@@ -4,8 +4,6 @@ A service may already run with such a setting. An objection therefore decides by
 deployment changes in that service, so that an unchanged stack keeps its tasks.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

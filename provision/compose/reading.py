@@ -1,7 +1,5 @@
 """The ways in which Compose files are read."""
 
-from __future__ import annotations
-
 import re
 from enum import Enum, auto
 

@@ -1,7 +1,5 @@
 """Decide by a stack's updates which objections refuse it, and which services get confined."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 

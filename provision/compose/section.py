@@ -1,7 +1,5 @@
 """Read typed values from a mapping of a compose file. Errors point at the line and column."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any

@@ -7,8 +7,6 @@ Source: https://docs.docker.com/reference/api/engine/ (Service) and
 https://docs.docker.com/reference/compose-file/deploy/
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -4,8 +4,6 @@ Relative paths of all files start at the folder of the first file, as in ``docke
 Releases up to 0.4.0 used the folder of each file, so stacks that rely on that get a warning.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace

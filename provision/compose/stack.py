@@ -1,7 +1,5 @@
 """Turn compose files into the stack that provision.agent's docker_stack deploys."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

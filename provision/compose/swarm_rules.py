@@ -5,8 +5,6 @@ Each rule refuses only what every supported Engine refuses.
 Source: moby/swarmkit (manager/controlapi, manager/constraint and template)
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any

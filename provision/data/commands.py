@@ -1,7 +1,5 @@
 """The commands for data. Each observes, plans, and gives its steps to the executor."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

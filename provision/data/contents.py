@@ -4,8 +4,6 @@ Each archive of data or images is a restic snapshot of its own. ``cluster.zip`` 
 names them, so an interrupted backup does not count.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import zipfile

@@ -1,7 +1,5 @@
 """Keep the settings that lead to the original out of a copy of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 

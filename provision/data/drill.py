@@ -4,8 +4,6 @@ The nodes download their software and public images first. They get the backup's
 state and the swarm only after their isolation has been verified.
 """
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections.abc import Callable, Mapping, Sequence

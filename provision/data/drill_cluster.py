@@ -1,7 +1,5 @@
 """Plan the containers that stand in for a backup's machines in a drill."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

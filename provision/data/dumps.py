@@ -1,7 +1,5 @@
 """Copy the dump of a service from its node, where ``agent.cluster.dump`` supervises it."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import threading

@@ -1,7 +1,5 @@
 """Add to a snapshot which images the nodes have, and which of them a registry has too."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 

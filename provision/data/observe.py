@@ -1,7 +1,5 @@
 """Read the snapshot of a cluster's data. All functions change nothing, and may raise NoAnswer."""
 
-from __future__ import annotations
-
 import copy
 import posixpath
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The steps that `cluster restore` and `drill restore` share."""
 
-from __future__ import annotations
-
 import io
 import os
 from abc import abstractmethod
@@ -18,13 +16,13 @@ from provision.cluster.commands.consul import restore_in_rebuild
 from provision.cluster.commands.up.command import up
 from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.request import UpRequest
-from provision.cluster.executor.execution import Execution, OperationType
+from provision.cluster.executor.execution import Execution
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.cluster.servers import ShownServers
 from provision.cluster.steps import ownership
 from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.operation import ConsulOperation, SwarmOperation
+from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey.interruption import of_engine
 from provision.cluster.swarm import backup as swarm_backup
@@ -149,7 +147,7 @@ class Rebuilding:
             return content, f"the swarm's certificate has expired at {about.expires}"
         return content, "Docker cannot restore a swarm with autolock" if about.locked else ""
 
-    def operation(self, kind: type[OperationType]) -> OperationType:
+    def operation[OperationType: Operation](self, kind: type[OperationType]) -> OperationType:
         self.execution.cluster = self.execution.read_cluster()
         self.execution.cluster.use_settings(None, self.variables)
         return self.execution.operation(kind)

@@ -3,8 +3,6 @@
 The data is in place before the swarm starts, so no service can start without it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

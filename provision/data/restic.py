@@ -1,7 +1,5 @@
 """Store streams in a restic repository, which encrypts, deduplicates and verifies them."""
 
-from __future__ import annotations
-
 import json
 import math
 import os

@@ -1,7 +1,5 @@
 """The cluster in a backup: its nodes, their successors, and its keys and settings."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace

@@ -3,8 +3,6 @@
 A source is the name of a volume, or an absolute path on a node.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The part of a rebuild that concerns services: their data, their images and their start."""
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@
 result. This package also reads variable files and Ansible Vault, which playbooks use too.
 """
 
-from __future__ import annotations
-
 from provision.inventory.inventory import Inventory
 from provision.inventory.model import Group, Host
 from provision.inventory.sources import load_inventory, refresh_inventory

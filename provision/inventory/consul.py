@@ -1,7 +1,5 @@
 """What the inventory of a cluster knows about its Consul, beyond the reach of variables."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Export an inventory in the formats of ``ansible-inventory``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 

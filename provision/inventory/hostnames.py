@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/inventory_guide/intro_inventory.html
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import string

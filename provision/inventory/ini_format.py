@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/plugins/inventory/ini.html
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import shlex

@@ -3,12 +3,10 @@
 https://docs.ansible.com/ansible/latest/reference_appendices/config.html#variable-precedence
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision import text_files
 from provision.errors import DataError, InventoryError, Location
@@ -16,11 +14,9 @@ from provision.inventory.model import Group, Host, InventoryData
 from provision.inventory.patterns import LOCALHOST, Matcher, split_pattern
 from provision.inventory.variable_files import VariableFolder
 from provision.inventory.vault import Vault
-
-if TYPE_CHECKING:
-    from provision.inventory.consul import ClusterConsul
-    from provision.inventory.rehearsal import Rehearsal
-    from provision.transport.target import Target
+lazy from provision.inventory.consul import ClusterConsul
+lazy from provision.inventory.rehearsal import Rehearsal
+lazy from provision.transport.target import Target
 
 VarsPlugins = Callable[[Path, Host | Group], list[tuple[str, Mapping[str, Any]]]]
 """Takes an inventory or playbook folder and a host or group, and returns layers of variables."""

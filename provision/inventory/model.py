@@ -1,7 +1,5 @@
 """Hosts and groups, and their relations."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

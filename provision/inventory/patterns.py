@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/inventory_guide/intro_patterns.html
 """
 
-from __future__ import annotations
-
 import fnmatch
 import re
 import sys

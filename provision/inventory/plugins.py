@@ -5,8 +5,6 @@ all. Only the changes that plugins and scripts make are taken from it. provision
 files itself, and their values keep their order, types and locations.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import json
 import os

@@ -1,7 +1,5 @@
 """The servers of an inventory, as the machines of a rehearsal imitate them. This is plain data."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

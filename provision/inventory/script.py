@@ -5,8 +5,6 @@ A script prints JSON for ``--list``, and for ``--host NAME`` unless the list con
 https://docs.ansible.com/ansible/latest/dev_guide/developing_inventory.html#inventory-scripts
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

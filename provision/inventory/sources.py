@@ -1,7 +1,5 @@
 """Read inventory sources: files, folders, scripts, and lists of hosts."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -20,6 +18,7 @@ from provision.inventory.vault import Vault
 from provision.inventory.yaml_format import plugin_location, read_yaml
 from provision.located import parse_yaml
 from provision.paths import is_missing
+lazy from provision.inventory import plugins
 
 YAML_EXTENSIONS = (".yml", ".yaml", ".json")
 IGNORED_EXTENSIONS = (
@@ -128,8 +127,6 @@ def _with_ansible(
     parts: Sequence[_Part], sources: Sequence[str], vault: Vault | None, strict: bool
 ) -> list[_Part]:
     """Let ansible-core run the plugins. It runs the scripts too, so that each runs only once."""
-    from provision.inventory import plugins  # few inventories need it
-
     plugin_at = next(part.plugin_at for part in parts if part.plugin_at)
     files = [Path(part.name) for part in parts if part.plugin_at or part.is_script]
     changes = plugins.changes_of(files, sources, vault, strict, plugin_at)

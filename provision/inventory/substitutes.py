@@ -9,8 +9,6 @@
 A substitute is read in the place of the encrypted value, so it has that value's precedence.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache, cached_property

@@ -3,10 +3,9 @@
 https://docs.ansible.com/ansible/latest/plugins/inventory/toml.html
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
+lazy import tomllib
 
 from provision.errors import InventoryError, Location
 from provision.located import trust
@@ -21,8 +20,6 @@ def parse_toml(text: str, file: str) -> dict[str, Any] | None:
     Raises:
         InventoryError: the text has tables of an inventory, but is not valid TOML.
     """
-    import tomllib  # few inventories need it
-
     at = Location(file)
     try:
         groups = tomllib.loads(text)

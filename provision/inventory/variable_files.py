@@ -1,7 +1,5 @@
 """Variable files, including those in the folders group_vars and host_vars."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ The cipher is AES-256 in counter mode with HMAC-SHA256. PBKDF2 derives the keys 
 https://docs.ansible.com/ansible/latest/vault_guide/vault_using_encrypted_content.html#ansible-vault-payload-format-1-1-1-2
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import os
@@ -16,6 +14,8 @@ from contextlib import ExitStack, contextmanager
 from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import Any, ClassVar
+
+lazy from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from provision.errors import DataError
 
@@ -197,7 +197,5 @@ def _derive_keys(secret: bytes, salt: bytes) -> tuple[bytes, bytes, bytes]:
 
 
 def _aes(key: bytes, counter: bytes, data: bytes) -> bytes:
-    from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
-
     encryptor = Cipher(algorithms.AES(key), modes.CTR(counter)).encryptor()
     return encryptor.update(data) + encryptor.finalize()

@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/plugins/inventory/yaml.html
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.errors import InventoryError, Location, did_you_mean

@@ -3,13 +3,14 @@
 Docker labels identify these images.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from docker.errors import ImageNotFound, NotFound
+lazy from docker.models.images import Image
 
 from provision.errors import ProvisionError, UsageError, did_you_mean
 from provision.machines.docker.boot import execute
@@ -17,9 +18,6 @@ from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.labels import CLUSTER, IDENTITY, INDEX, MACHINE, WORKSPACE
 from provision.machines.docker.node_image import LABEL, REPOSITORY
 from provision.resources import resource
-
-if TYPE_CHECKING:
-    from docker.models.images import Image
 
 BAKED_REPOSITORY = "provision-baked"
 BASE = "provision.baked.base"
@@ -54,8 +52,6 @@ class NodeImage:
 
 def node_images(engine: Engine) -> list[NodeImage]:
     """Return all node images of an Engine, including baked ones, newest first."""
-    from docker.errors import ImageNotFound
-
     images = []
     with docker_errors("list the node images"):
         for summary in engine.client.api.images(filters={"label": LABEL}):
@@ -74,8 +70,6 @@ def node_images(engine: Engine) -> list[NodeImage]:
 
 def use(engine: Engine, name: str) -> bool:
     """Return whether the Engine has an image, and mark the image as used now."""
-    from docker.errors import ImageNotFound
-
     repository, _, tag = name.partition(":")
     with docker_errors(f"look for image {name}"), suppress(ImageNotFound):
         # The Engine stores the time of the last tag, which `remove_unused` reads.
@@ -85,8 +79,6 @@ def use(engine: Engine, name: str) -> bool:
 
 def contents(engine: Engine, name: str) -> str | None:
     """Return the description that `commit` has stored in an image; None if it does not exist."""
-    from docker.errors import ImageNotFound
-
     with docker_errors(f"look for image {name}"), suppress(ImageNotFound):
         label = engine.client.images.get(name).labels.get(_CONTENTS, "")
         return base64.b64decode(label).decode(errors="replace")
@@ -95,8 +87,6 @@ def contents(engine: Engine, name: str) -> str | None:
 
 def contents_of_node(engine: Engine, container: str, image: str) -> str:
     """Return the description of a baked image if a container was created from it, or else ""."""
-    from docker.errors import NotFound
-
     with docker_errors(f"look for {container}", container), suppress(NotFound):
         settings = engine.client.api.inspect_container(container)["Config"]
         if settings["Image"] == image:

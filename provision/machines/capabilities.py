@@ -1,7 +1,5 @@
 """Linux capabilities of nodes, and whether ``--privileged`` can work."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Docker Desktop and similar products run the Engine in a VM, which is often much 
 computer. The Engine's ``GET /info`` tells these products apart.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping

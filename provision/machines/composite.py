@@ -1,7 +1,5 @@
 """A driver for clusters whose machines come from several drivers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from provision.machines.driver import (

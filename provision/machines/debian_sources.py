@@ -1,7 +1,5 @@
 """The Debian mirror in this machine's apt configuration, and Debian's archive."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Read and write the destination of a server, as ssh accepts it."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Download large files into the cache, with a progress bar, a checksum and resumption."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import http.client
@@ -16,16 +14,15 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from ipaddress import ip_address
 from pathlib import Path
-from typing import TypeVar
 from urllib.parse import unquote, urlsplit
+
+lazy import certifi
 
 from provision.agent.pace import Pace
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Progress
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
-
-Result = TypeVar("Result")
 
 # Seconds that a server may stay silent.
 _TIMEOUT = 15
@@ -217,7 +214,9 @@ def _read(url: str) -> str:
     return _with_retries(url, read, lambda: False)
 
 
-def _with_retries(url: str, attempt: Callable[[], Result], has_grown: Callable[[], bool]) -> Result:
+def _with_retries[Result](
+    url: str, attempt: Callable[[], Result], has_grown: Callable[[], bool]
+) -> Result:
     failures = 0
     while True:
         try:
@@ -245,8 +244,6 @@ def _open(url: str, headers: dict[str, str]) -> http.client.HTTPResponse:
     paths = ssl.get_default_verify_paths()
     if not paths.cafile and not paths.capath:
         # On macOS, Python from python.org has no certificate authorities of its own.
-        import certifi
-
         context.load_verify_locations(certifi.where())
     opener = urllib.request.build_opener(urllib.request.HTTPSHandler(context=context))
     request = urllib.request.Request(url, headers={"User-Agent": "provision", **headers})

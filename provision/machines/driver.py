@@ -1,7 +1,5 @@
 """The protocol that every machine driver implements, and the types it uses."""
 
-from __future__ import annotations
-
 import enum
 import ipaddress
 import re

@@ -1,7 +1,5 @@
 """An exclusive file lock that is released when its process ends."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Checks of this machine's prerequisites, for ``provision doctor``."""
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil
@@ -23,6 +21,7 @@ from provision.machines.installing import how_to_install
 from provision.machines.releases import DEFAULT_RELEASE
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.terminal import quantity
+lazy from provision.machines.docker.node_image import NodeImages
 
 Status = Literal["ok", "warn", "fail"]
 
@@ -255,8 +254,6 @@ def image_source(reachable: Callable[[], bool] | None = None) -> Diagnosis:
 
 
 def _registry_answers() -> bool:
-    from provision.machines.docker.node_image import NodeImages
-
     try:
         return NodeImages(Engine()).base_answers(DEFAULT_RELEASE, _REGISTRY_TIMEOUT)
     except MachineError:

@@ -4,8 +4,6 @@ ssh does the check, so hashed entries, ``HostKeyAlias`` and certificate authorit
 Its debug log names the key that it accepted.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import tempfile
@@ -13,6 +11,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+
+lazy from paramiko import ConfigParseError, SSHConfig
 
 from provision.errors import MachineError
 from provision.machines.ssh_greeting import fingerprint, read_host_key
@@ -244,8 +244,6 @@ def _contact_without_ssh(ssh: UserSsh) -> Contact:
 
 def _checking_without_ssh(ssh: UserSsh) -> str:
     """Return the user's ``StrictHostKeyChecking`` as Paramiko reads it, or "" if it is not set."""
-    from paramiko import ConfigParseError, SSHConfig
-
     with suppress(OSError, ValueError, ConfigParseError):  # The login reports a damaged file.
         text = (Path.home() / ".ssh" / "config").read_text(encoding="utf-8", errors="replace")
         settings = SSHConfig.from_text(text).lookup(ssh.destination.host)

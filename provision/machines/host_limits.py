@@ -1,7 +1,5 @@
 """Limits and settings of the host that nodes depend on."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Hints that tell users how to install a program on this machine's operating system."""
 
-from __future__ import annotations
-
 import platform
 
 _INSTALLERS = {

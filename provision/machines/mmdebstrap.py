@@ -1,7 +1,5 @@
 """Build a node's root file system from packages with mmdebstrap."""
 
-from __future__ import annotations
-
 import grp
 import os
 import pwd
@@ -13,7 +11,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import IO, TypeVar
+from typing import IO
 
 from provision import processes
 from provision.errors import MachineError
@@ -22,8 +20,6 @@ from provision.machines.debian_sources import Mirror
 from provision.machines.driver import Progress
 from provision.machines.proxies import apt_options, with_proxies
 from provision.machines.recipes import packages
-
-Result = TypeVar("Result")
 
 CLEANUP_TIMEOUT = 60
 """Seconds in which an interrupted mmdebstrap unmounts and removes its temporary folder."""
@@ -115,7 +111,7 @@ def in_own_group(command: list[str]) -> list[str]:
     return ["sg", grp.getgrgid(user.pw_gid).gr_name, "-c", shlex.join(command)]
 
 
-def build_root(
+def build_root[Result](
     release: str,
     recipe: Path,
     mirror: Mirror,

@@ -3,8 +3,6 @@
 This module is separate from the store, whose imports would add 14 ms to each playbook run.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

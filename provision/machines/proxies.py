@@ -4,8 +4,6 @@ Proxy URLs can contain passwords, so provision passes them only in environment v
 private files.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

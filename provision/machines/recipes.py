@@ -4,8 +4,6 @@ They are written for Debian. Ubuntu gets the same ones with the changes below, s
 Ubuntu does not give Debian's images new names.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from provision.machines.releases import is_ubuntu

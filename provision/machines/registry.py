@@ -1,17 +1,17 @@
 """Find machine drivers by name: built-in ones, and those of other packages."""
 
-from __future__ import annotations
-
 import importlib
 import shutil
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, cast
+from typing import cast
+lazy from importlib.metadata import EntryPoint, entry_points
 
 from provision.errors import UsageError, did_you_mean
 from provision.machines.driver import Driver, MachineSpec, Problem
-
-if TYPE_CHECKING:
-    from importlib.metadata import EntryPoint
+lazy from provision.machines.docker.engine import EngineAddress
+lazy from provision.machines.vagrant import boxes
+lazy from provision.machines.vagrant.driver import VagrantDriver
+lazy from provision.machines.vagrant.image import is_file
 
 GROUP = "provision.drivers"
 """Entry point group for drivers: callables that accept the driver's options."""
@@ -69,8 +69,6 @@ def effective_options(name: str, options: Mapping[str, str]) -> Mapping[str, str
     """
     if name != "docker" or "engine" in options:
         return options
-    from provision.machines.docker.engine import EngineAddress
-
     address = EngineAddress.current()
     current = {"engine": address.url, "engine-certificates": address.certificates}
     return {**options, **{key: value for key, value in current.items() if value}}
@@ -91,10 +89,6 @@ def choose_driver(
     Raises:
         UsageError: no driver works on this machine.
     """
-    from provision.machines.vagrant import boxes
-    from provision.machines.vagrant.driver import VagrantDriver
-    from provision.machines.vagrant.image import is_file
-
     if any(is_file(image) or boxes.is_present(image) for image in {spec.image for spec in specs}):
         return "vagrant", "the image is a box or a cloud image; machines are VMs"
     names = [name for name in driver_names() if name not in _NOT_AUTOMATIC]
@@ -135,7 +129,4 @@ def _accepts(name: str, options: Mapping[str, str]) -> bool:
 
 
 def _third_party() -> dict[str, EntryPoint]:
-    # This import takes 15 ms, and built-in drivers do not need it.
-    from importlib.metadata import entry_points
-
     return {point.name: point for point in entry_points(group=GROUP)}

@@ -4,8 +4,6 @@ This only selects repositories. apt verifies their signatures when it uses them.
 See https://wiki.debian.org/DebianRepository/Format
 """
 
-from __future__ import annotations
-
 import enum
 import re
 import ssl
@@ -13,6 +11,9 @@ import time
 from email.utils import mktime_tz, parsedate_tz
 from pathlib import Path
 from urllib.parse import urlsplit
+
+lazy import requests
+lazy from requests.utils import DEFAULT_CA_BUNDLE_PATH
 
 from provision.machines.proxies import apt_proxy
 
@@ -52,8 +53,6 @@ def probe(uri: str, suite: str, origin: str = "Debian") -> Suite:
 
 def host_authorities() -> str:
     """Return the file with the certificate authorities that this machine trusts."""
-    from requests.utils import DEFAULT_CA_BUNDLE_PATH
-
     # Pythons that do not come from the distribution may not know its file.
     paths = (ssl.get_default_verify_paths().cafile, "/etc/ssl/certs/ca-certificates.crt")
     return next((path for path in paths if path and Path(path).is_file()), DEFAULT_CA_BUNDLE_PATH)
@@ -61,8 +60,6 @@ def host_authorities() -> str:
 
 def _read(url: str) -> bytes:
     """Return the beginning of a file, or nothing if it does not exist."""
-    import requests
-
     parts = urlsplit(url)
     if parts.scheme in ("file", "copy"):
         path = Path(parts.path)

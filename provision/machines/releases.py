@@ -1,7 +1,5 @@
 """The releases of Debian and Ubuntu that nodes can run."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from datetime import UTC, date, datetime

@@ -1,7 +1,5 @@
 """Turn the options of an existing server into its endpoint, with its host key."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 import shlex

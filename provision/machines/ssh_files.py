@@ -1,12 +1,13 @@
 """Key, ``known_hosts`` and ``ssh_config`` files for OpenSSH."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
 from collections.abc import Mapping
 from pathlib import Path
+
+lazy from cryptography.hazmat.primitives import serialization
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from provision import hostport
 from provision.machines.driver import Endpoint
@@ -18,9 +19,6 @@ _HEADER = "# Written by provision. Do not edit: changes are overwritten.\n"
 
 def new_private_key() -> str:
     """Return a new ed25519 private key without a passphrase, in OpenSSH's format."""
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
     return (
         Ed25519PrivateKey.generate()
         .private_bytes(
@@ -38,8 +36,6 @@ def public_key_line(private_key: str, comment: str) -> str:
     Raises:
         ValueError: the text is not a private key in OpenSSH's format.
     """
-    from cryptography.hazmat.primitives import serialization
-
     key = serialization.load_ssh_private_key(private_key.encode(), password=None)
     public = key.public_key().public_bytes(
         serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH

@@ -1,9 +1,9 @@
 """Check whether an SSH server answers, and read its host key, without logging in."""
 
-from __future__ import annotations
-
 import base64
 import socket
+
+lazy from paramiko import SSHException, Transport
 
 from provision.transport.known_hosts import fingerprint as blob_fingerprint
 from provision.waiting import attempts
@@ -48,8 +48,6 @@ def read_host_key(address: str, port: int) -> str:
     Raises:
         OSError: no SSH server answers.
     """
-    from paramiko import SSHException, Transport
-
     connection = socket.create_connection((address, port), timeout=TIMEOUT)
     try:
         transport = Transport(connection)

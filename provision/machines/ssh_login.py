@@ -3,8 +3,6 @@
 Only ssh knows what a destination means, so nothing here reads its configuration files.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import os

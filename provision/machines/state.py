@@ -1,7 +1,5 @@
 """The state of a cluster, and its JSON format."""
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import json

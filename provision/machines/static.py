@@ -1,7 +1,5 @@
 """A driver for existing servers. It never powers them off and never destroys them."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import threading

@@ -28,8 +28,6 @@ WORKSPACE/clusters/NAME/            0700
     backups/format-N/               the files of an earlier format, from before their migration
 """
 
-from __future__ import annotations
-
 import json
 import re
 import secrets
@@ -48,6 +46,7 @@ from provision.machines import places, ssh_files, state
 from provision.machines.driver import Endpoint
 from provision.machines.filelock import file_lock
 from provision.machines.state import ClusterState, MachineRecord
+lazy from provision.installed_ansible import ansible_command, how_to_run
 
 __all__ = ["ClusterState", "ClusterStore", "MachineRecord"]
 
@@ -308,8 +307,6 @@ class ClusterStore:
         except UnicodeDecodeError:
             raise DataError("the cluster's secrets are not UTF-8 text", at=at) from None
         if text.startswith("$ANSIBLE_VAULT"):
-            from provision.installed_ansible import ansible_command, how_to_run
-
             raise DataError(
                 "the cluster's secrets are encrypted",
                 at=at,

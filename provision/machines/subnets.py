@@ -1,7 +1,5 @@
 """Subnets for clusters that do not overlap with networks of the host."""
 
-from __future__ import annotations
-
 import bisect
 import hashlib
 import ipaddress

@@ -1,7 +1,5 @@
 """The Ubuntu mirror that the user names, or that this machine's apt uses."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

@@ -5,8 +5,6 @@ known before a host is contacted. ``loader`` has the functions that other packag
 ``model`` has the objects that they return. The package ``runner`` runs the playbooks.
 """
 
-from __future__ import annotations
-
 from provision.playbook.catalog import Catalog
 from provision.playbook.loader import LoadedRole, TaskList, load_playbook, load_role, load_tasks
 

@@ -1,7 +1,5 @@
 """Find the module that a task names."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Arguments of modules: read them from a task, merge them, and check what is known before a run."""
 
-from __future__ import annotations
-
 import codecs
 import re
 from collections.abc import Callable, Iterator, Sequence

@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/playbook_guide/playbooks_module_defaults.html
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/collections_guide/collections_using_playbooks.html
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The state of a load, and the context of the tasks that are being read."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

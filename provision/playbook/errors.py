@@ -1,7 +1,5 @@
 """Errors in playbooks, collected so that one run reports all of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field

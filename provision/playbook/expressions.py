@@ -4,8 +4,6 @@ They run when a playbook is loaded, so that a missing brace or a misspelled filt
 before any host is changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

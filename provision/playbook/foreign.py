@@ -6,8 +6,6 @@ Ansible. The package ``runner.foreign`` runs them.
 https://docs.ansible.com/ansible/latest/dev_guide/developing_locally.html
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Self

@@ -1,7 +1,5 @@
 """Read the arguments of imports and includes. Imports are resolved before anything runs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

@@ -5,8 +5,6 @@ The loader rejects all other keywords. The documentation's keyword tables are ge
 https://docs.ansible.com/ansible/latest/reference_appendices/playbooks_keywords.html
 """
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 from provision.errors import did_you_mean

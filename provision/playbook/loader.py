@@ -3,8 +3,6 @@
 These functions raise only PlaybookError, which holds all errors of a load (see ``PlaybookErrors``).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

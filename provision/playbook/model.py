@@ -4,8 +4,6 @@ Values can be templates, because nothing is rendered yet. Inheritance is already
 ``settings`` of a task include those of the play, role, and blocks around it.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """``validate_argspec``: check a play's variables against the specification beside its playbook."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Read plays, including those that import_playbook inserts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Find Ansible's module for a task that is valid, but that provision's own module cannot run."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping
 from importlib import import_module

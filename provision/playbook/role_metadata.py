@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/playbook_guide/playbooks_reuse_roles.html
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 from typing import Any, NamedTuple

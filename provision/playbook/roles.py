@@ -1,7 +1,5 @@
 """Read roles with their files and dependencies, and add them to plays."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find task files, roles, and the files of roles."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Sequence

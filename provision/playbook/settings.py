@@ -1,7 +1,5 @@
 """Read keywords, and merge those that tasks inherit from plays, roles, and blocks."""
 
-from __future__ import annotations
-
 from dataclasses import fields
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Read lists of tasks and blocks, including files that import_tasks inserts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ Readers accept templates where the value can be computed. Everything else must h
 now, so that errors are found before any host is changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

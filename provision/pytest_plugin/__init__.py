@@ -4,8 +4,6 @@ Every pytest run in an environment with provision loads this file, so it only de
 ``session`` has the fixtures, and is imported if one of the options is given.
 """
 
-from __future__ import annotations
-
 import pytest
 
 
@@ -42,7 +40,8 @@ def pytest_configure(config: pytest.Config) -> None:
     # `provision verify` has its own cluster, whatever PYTEST_ADDOPTS says.
     is_verify = config.pluginmanager.has_plugin("provision.verify.plugin")
     if (name is not None or is_throwaway) and not is_verify:
-        from provision.pytest_plugin import session
+        # pytest reads all names of this module, which would resolve a lazy import.
+        from provision.pytest_plugin import session  # noqa: PLC0415
 
         config.pluginmanager.register(session)
         config.pluginmanager.register(session.ClusterSession(), "provision-session")

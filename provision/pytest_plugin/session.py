@@ -1,7 +1,5 @@
 """Give a pytest session its cluster, with the same fixtures as in `provision verify`."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import ExitStack
 from dataclasses import replace

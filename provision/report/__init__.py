@@ -5,30 +5,27 @@ terminal. The functions below are context managers for reports. Each returns a s
 writes the file when its block ends, even if the run was interrupted.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy import click
 
 from provision import workflow_commands
 from provision.errors import ProvisionError
 from provision.runner.events import Subscriber
-
-if TYPE_CHECKING:
-    from provision.report.ci_reports import Problems
-    from provision.report.record import CommandRecord
+lazy from provision.report.ci_reports import Problems, junit_xml
+lazy from provision.report.files import prepare, write_file
+lazy from provision.report.html_page import page
+lazy from provision.report.json_reports import EventLog
+lazy from provision.report.profile import Profile
+lazy from provision.report.record import CommandRecord, Recorder
 
 
 @contextmanager
 def junit(path: Path) -> Iterator[Subscriber]:
     """Write JUnit XML. Raises ProvisionError if the file cannot be written."""
-    from provision.report.ci_reports import junit_xml
-    from provision.report.files import prepare, write_file
-    from provision.report.record import Recorder
-
     prepare(path)
     recorder = Recorder()
     try:
@@ -47,10 +44,6 @@ def html(path: Path, title: str = "provision") -> Iterator[CommandRecord]:
     Raises:
         ProvisionError: the file cannot be written.
     """
-    from provision.report.files import prepare, write_file
-    from provision.report.html_page import page
-    from provision.report.record import CommandRecord
-
     prepare(path)
     record = CommandRecord(title)
     try:
@@ -68,9 +61,6 @@ def problems(code_quality: Path | None) -> Iterator[Problems]:
     Raises:
         ProvisionError: the report cannot be written.
     """
-    from provision.report.ci_reports import Problems
-    from provision.report.files import prepare, write_file
-
     if code_quality is not None:
         prepare(code_quality)
     folders = (os.environ.get(name) for name in ("GITHUB_WORKSPACE", "CI_PROJECT_DIR"))
@@ -90,8 +80,6 @@ def problems(code_quality: Path | None) -> Iterator[Problems]:
 @contextmanager
 def json_lines(path: Path) -> Iterator[Subscriber]:
     """Write one JSON object per event. Raises ProvisionError if the file cannot be written."""
-    from provision.report.json_reports import EventLog
-
     with closing(EventLog(path)) as log:
         yield log
 
@@ -103,9 +91,5 @@ def profile(path: Path | None) -> Iterator[Subscriber]:
     Raises:
         ProvisionError: the file cannot be written.
     """
-    import click
-
-    from provision.report.profile import Profile
-
     with closing(Profile(click.echo, path)) as report:
         yield report

@@ -1,7 +1,5 @@
 """Translate the events of a run into the calls that ansible-core makes to callback plugins."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from importlib import import_module

@@ -7,8 +7,6 @@ options come from ansible.cfg and the environment only.
 https://docs.ansible.com/ansible/latest/plugins/callback.html
 """
 
-from __future__ import annotations
-
 import copy
 import gc
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Group the failures of a report, so that each cause is shown once."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field

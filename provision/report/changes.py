@@ -1,7 +1,5 @@
 """The measured effect of a change to a project, and its forms for terminals, JSON and Markdown."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass

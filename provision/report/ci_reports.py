@@ -1,7 +1,5 @@
 """Reports that CI systems show: JUnit XML, GitHub's annotations and GitLab's code quality."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

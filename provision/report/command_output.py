@@ -1,7 +1,5 @@
 """Show what a command does: one line per phase, warnings, and each failed task in full."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -19,6 +17,7 @@ from provision.report.text import seconds
 from provision.runner import events
 from provision.runner.events import Event, Status, Subscriber
 from provision.terminal import clean
+lazy from provision.report.live import LiveScreen, PhaseScreen
 
 _RESULT_VERBOSITY = {0: 0, 1: 0, 2: 1}
 """The verbosity of playbook results for each number of -v options. One -v shows the tasks."""
@@ -357,8 +356,6 @@ def command_output(
     output = CommandOutput(verbosity, record=record)
     live, color = terminal_abilities(stream, color)
     if live:
-        from provision.report.live import LiveScreen, PhaseScreen
-
         if verbosity:
             output.show_on(LiveScreen(stream, output, color=color))
         else:

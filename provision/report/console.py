@@ -4,8 +4,6 @@
 has the screens that redraw lines.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time
@@ -16,6 +14,7 @@ from provision.report.progress import Follower, Progress, UnderWay
 from provision.report.text import seconds
 from provision.runner.events import Event
 from provision.terminal import clean
+lazy from provision.report.live import LiveScreen
 
 
 class Screen(Protocol):
@@ -72,8 +71,6 @@ def make_console(
     progress = Progress()
     screen: Screen
     if live:
-        from provision.report.live import LiveScreen
-
         screen = LiveScreen(stream, progress, color=color)
     else:
         screen = PlainScreen(stream, progress, errors=errors, color=color)

@@ -1,7 +1,5 @@
 """Write report files. A report is either complete or not written at all."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Text from nodes and playbooks is not trusted. The template escapes each value, a
 Content-Security-Policy allows only the page's own script.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections import Counter

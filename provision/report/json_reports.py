@@ -26,8 +26,6 @@ data of set_stats, with "" for data of the whole run. Events of the same task ha
 ``task_id``, which is unique only within one log file.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import itertools
 import json

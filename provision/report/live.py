@@ -1,7 +1,5 @@
 """Show lines on a terminal, and below them what is running, redrawn in place."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

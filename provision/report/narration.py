@@ -4,8 +4,6 @@ The lines are those of ansible-playbook's default callback, because people and s
 them. Failures also show the reason, the location and a hint.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, fields

@@ -5,8 +5,6 @@ several tasks without waiting for results, the first task's time includes the ro
 others appear to take almost none. The profile therefore also shows the time spent on the node.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Callable, Sequence

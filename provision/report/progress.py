@@ -1,7 +1,5 @@
 """Keep track of the tasks that are running, for live progress and "still running" lines."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 

@@ -1,20 +1,16 @@
 """Keep what happens during a run or a command, for reports that are written at its end."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from provision.notices import Notice, as_notice
 from provision.report.results import details, failure_message, message
 from provision.report.text import diff_lines
 from provision.runner import events
 from provision.runner.events import Event, Status, Tally
-
-if TYPE_CHECKING:
-    from provision.report.changes import ChangeReport
+lazy from provision.report.changes import ChangeReport
 
 
 @dataclass(slots=True)

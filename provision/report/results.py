@@ -1,7 +1,5 @@
 """Show the results of tasks as text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

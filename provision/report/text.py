@@ -1,7 +1,5 @@
 """Convert values and diffs to text for terminals and reports."""
 
-from __future__ import annotations
-
 import difflib
 import json
 import math

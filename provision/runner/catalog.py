@@ -1,7 +1,5 @@
 """All modules and actions that playbooks can use."""
 
-from __future__ import annotations
-
 import functools
 
 from provision.agent.catalog import all_specs, resolve

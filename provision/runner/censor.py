@@ -1,7 +1,5 @@
 """Remove secrets from events: results with ``no_log``, and values of secret parameters."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

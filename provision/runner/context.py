@@ -1,7 +1,5 @@
 """Actions and their context, which holds the rendered task and the session to its host."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass, field

@@ -6,8 +6,6 @@ Subscribers share an event and must not change it. The classes are not frozen an
 or ``__repr__``, because ``dataclass`` would compile these methods at every start.
 """
 
-from __future__ import annotations
-
 import enum
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/plugins/cache.html
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import threading
@@ -17,6 +15,7 @@ from typing import Any, Protocol
 from urllib.parse import quote
 
 from provision import whole_file
+lazy from provision.templating.plugins import PLUGINS, without_marks
 
 
 class FactCache(Protocol):
@@ -86,8 +85,6 @@ class PluginCache:
         self._lock = threading.Lock()
 
     def read(self, host: str) -> dict[str, Any]:
-        from provision.templating.plugins import without_marks
-
         with self._lock, suppress(Exception):  # foreign code may raise anything
             facts = without_marks(self._plugin.get(host))
             return facts if isinstance(facts, dict) else {}
@@ -121,8 +118,6 @@ def _plain_facts(facts: Mapping[str, Any]) -> Any:
 
 def find_plugin_cache(name: str) -> PluginCache | None:
     """Return the cache of a plugin. Warn and return None if the plugin cannot be used."""
-    from provision.templating.plugins import PLUGINS  # few runs need it
-
     loader, reason = PLUGINS.loader("cache"), "it was not found"
     try:
         plugin = loader and loader.get(name)

@@ -1,16 +1,12 @@
 """Render keywords, and convert values to booleans and numbers. ``omit`` means "not set"."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision.agent.spec import FALSE_WORDS, TRUE_WORDS
 from provision.errors import InventoryError, Location, TaskFailed
 from provision.located import OMIT, location_of
-
-if TYPE_CHECKING:  # `connections.preconnect` runs before templating is imported
-    from provision.templating import Scope, Templar
+lazy from provision.templating import Scope, Templar
 
 
 def as_bool(value: Any) -> bool:

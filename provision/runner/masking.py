@@ -1,7 +1,5 @@
 """Replace secrets in texts and in nested values."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial

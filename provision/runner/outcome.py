@@ -1,10 +1,9 @@
 """The outcome of a task on a host: its result, status and effects on the play."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
+lazy import traceback
 
 from provision.agent.guard.refusal import Refused
 from provision.agent.spec import ArgumentError, Spec
@@ -150,8 +149,6 @@ def failure_at(error: Exception, at: Location) -> Result:
         if error.at is None:
             error.at = at
         return failure(error)
-    import traceback
-
     result = failure(error)
     result["msg"] = f"unexpected {type(error).__name__}: {error}"
     result["exception"] = "".join(traceback.format_exception(error))

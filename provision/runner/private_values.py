@@ -4,8 +4,6 @@ Vaults also hold ordinary values, such as a user's name or a port. Replacing tho
 occur would garble the output, so the form of a value and its name decide where it is hidden.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import json

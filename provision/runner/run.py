@@ -1,7 +1,5 @@
 """The entry point: run playbooks on the hosts of an inventory, play by play."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from dataclasses import replace
@@ -31,6 +29,7 @@ from provision.runner.strategies.free import Free
 from provision.runner.strategies.linear import Linear
 from provision.runner.variables.vars_prompt import ask_for_variables
 from provision.transport.session import Sessions
+lazy from provision.transport.pool import SessionPool
 
 EXIT_OK, EXIT_FAILED, EXIT_CHANGED, EXIT_UNREACHABLE = 0, 2, 3, 4
 EXIT_NO_HOSTS = 5
@@ -73,8 +72,6 @@ def run(
     started = time.monotonic()
     opens_sessions = sessions is None
     if sessions is None:
-        from provision.transport.pool import SessionPool
-
         sessions = SessionPool()
     state = RunState(inventory, options, catalog(), sessions, subscribers)
     for subscriber in subscribers:

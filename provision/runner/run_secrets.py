@@ -4,8 +4,6 @@ Since ansible-core 2.22, a module returns the values of its ``no_log`` parameter
 stay usable in registered results and facts, so any later task on any host may show them.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Iterable, Mapping, Sequence

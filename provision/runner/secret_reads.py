@@ -3,8 +3,6 @@
 A search for the value would miss one that is encoded, hashed, split or short.
 """
 
-from __future__ import annotations
-
 import threading
 from typing import Any
 

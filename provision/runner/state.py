@@ -1,7 +1,5 @@
 """The state that all plays of a run share: hosts, their variables, sessions and subscribers."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 BuildKit builds them. Without a client for it, the classic builder takes the builds that it can.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

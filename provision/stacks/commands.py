@@ -1,7 +1,5 @@
 """The commands that change a stack. ``executor.execute`` describes their progress and errors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Run Docker's own client against the swarm."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The files of the examples' images. They fit the nodes, whatever system this machine has."""
 
-from __future__ import annotations
-
 import tarfile
 from contextlib import closing
 from pathlib import Path

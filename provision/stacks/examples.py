@@ -1,7 +1,5 @@
 """Example stacks that run on a new cluster, also without a registry."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import tempfile

@@ -1,7 +1,5 @@
 """Lock a stack, plan, apply the rules that follow from the plan's effects, and run its steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
 from dataclasses import replace

@@ -4,8 +4,6 @@ This is the net under the planners, so it imports none of them. It judges by the
 the disks, and takes from a plan only the files that the user has given up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

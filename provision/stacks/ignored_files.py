@@ -1,7 +1,5 @@
 """Ask git which files of a project it ignores. People keep their credentials in such files."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

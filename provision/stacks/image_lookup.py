@@ -1,7 +1,5 @@
 """Look for images on the nodes and in their registries."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection, Iterable
 from contextlib import suppress

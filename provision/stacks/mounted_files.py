@@ -1,7 +1,5 @@
 """Read the files of a project that its services mount."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -1,12 +1,9 @@
 """The connections through which a stack is observed and changed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TypeVar
 
 from provision.access.swarm import name_of_host
 from provision.access.swarm_reader import SwarmReader
@@ -20,8 +17,6 @@ from provision.cluster.images.source import ImageSource
 from provision.errors import TaskFailed, Unreachable
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
-
-T = TypeVar("T")
 
 
 @dataclass
@@ -50,7 +45,7 @@ class Nodes:
         nodes = sorted(self.view.nodes, key=lambda node: node.swarm != "manager")
         return _in_parallel([n.name for n in nodes], lambda node: engine_of(self.cluster, node))
 
-    def ask_engines(self, ask: Callable[[Engine], T]) -> dict[str, T]:
+    def ask_engines[T](self, ask: Callable[[Engine], T]) -> dict[str, T]:
         """Return a function's result for each Engine that answers."""
         return _in_parallel(list(self.engines), lambda node: ask(self.engines[node]))
 
@@ -61,7 +56,7 @@ class Nodes:
         return accepted_login_header(self.manager, image)
 
 
-def _in_parallel(nodes: list[str], ask: Callable[[str], T]) -> dict[str, T]:
+def _in_parallel[T](nodes: list[str], ask: Callable[[str], T]) -> dict[str, T]:
     def attempt(node: str) -> list[tuple[str, T]]:
         with suppress(Unreachable, TaskFailed, ModuleFailed):
             return [(node, ask(node))]

@@ -1,7 +1,5 @@
 """Read the snapshot of a stack, and answer the questions of its planner."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 import tarfile

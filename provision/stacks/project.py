@@ -1,7 +1,5 @@
 """Find and read the Compose files and variables of `provision deploy stack`."""
 
-from __future__ import annotations
-
 import copy
 import os
 import sys

@@ -5,8 +5,6 @@ and a forced update takes a build with that mark. A name alone would not do: a f
 or that of another stack, also moves it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any

@@ -3,8 +3,6 @@
 docs/reference/formats.md describes a record.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import json

@@ -1,7 +1,5 @@
 """What a user wants deployed, with everything that it needs from this machine."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """What a cluster has at one moment, as far as it concerns a stack. This is plain data."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Read and compare the specifications of services, in the format of the Engine's API."""
 
-from __future__ import annotations
-
 import copy
 import posixpath
 import re

@@ -4,8 +4,6 @@ Traefik starts despite mistakes in its files. A variable that is not set keeps i
 and an empty one returns to the default.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Render values, conditions and files in the same way as ansible-core 2.19."""
 
-from __future__ import annotations
-
 from provision.templating.lookups import look_up
 from provision.templating.scope import Scope
 from provision.templating.templar import Templar

@@ -4,8 +4,6 @@ Both shortcuts replace private names. If a release lacks the name, ansible-core 
 tests/compat/test_shortcuts.py notices that.
 """
 
-from __future__ import annotations
-
 import inspect
 import marshal
 import sys

@@ -1,7 +1,5 @@
 """Get the Python code of a template from the disk cache, or from Jinja's compiler."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from types import CodeType
 from typing import Any

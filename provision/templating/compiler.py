@@ -4,8 +4,6 @@ Only trusted text (``provision.located``) is compiled. Text from a node, and tex
 or Python computed, is refused here for every action and keyword.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import Any

@@ -1,9 +1,10 @@
 """Create password hashes for /etc/shadow and htpasswd files: sha512, sha256, md5 and bcrypt."""
 
-from __future__ import annotations
-
 import secrets
 from typing import NamedTuple
+
+lazy import bcrypt
+lazy from passlib import hash as methods
 
 from provision.errors import TemplateError
 
@@ -71,8 +72,6 @@ def hash_password(
         )
     if kind == "bcrypt":
         return _bcrypt(password, salt, count, ident or "2b")
-    from passlib import hash as methods  # few playbooks need it
-
     settings = {"salt": salt} if kind == "md5" else {"salt": salt, "rounds": count}
     try:
         return str(getattr(methods, f"{kind}_crypt").using(**settings).hash(password))
@@ -96,8 +95,6 @@ def _canonical(kind: str) -> str:
 
 
 def _bcrypt(password: str, salt: str, rounds: int, ident: str) -> str:
-    import bcrypt
-
     if len(salt) != 22:
         raise TemplateError("bcrypt needs a salt of 22 characters")
     # The last character encodes only two bits.

@@ -5,8 +5,6 @@ provision, Jinja and Python. A text is stored only if it is found in that conten
 decrypted, entered, computed or received is therefore never stored, whatever location it carries.
 """
 
-from __future__ import annotations
-
 import atexit
 import hashlib
 import marshal
@@ -19,7 +17,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import jinja2
 
@@ -27,8 +25,6 @@ from provision import __version__, whole_file
 from provision.inventory.variable_files import EXTRA_VARS_FILES
 from provision.inventory.vault import is_encrypted
 from provision.located import DecryptedText, location_of
-
-T = TypeVar("T")
 
 MAX_BYTES = 64 << 20
 MAX_FILES = 2000
@@ -101,7 +97,7 @@ def file_of(text: str) -> str | None:
     return str(location.file)
 
 
-def cached(
+def cached[T](
     purpose: str,
     text: str,
     file: str | None,
@@ -120,7 +116,7 @@ def cached(
     return _entry(source, purpose, text, compute, is_valid)
 
 
-def cached_by_content(purpose: str, content: bytes, compute: Callable[[], T]) -> T:
+def cached_by_content[T](purpose: str, content: bytes, compute: Callable[[], T]) -> T:
     """Return the stored value for the whole content of a file that holds no secrets."""
     with _lock:
         if content not in _sources:
@@ -129,7 +125,7 @@ def cached_by_content(purpose: str, content: bytes, compute: Callable[[], T]) ->
     return _entry(source, purpose, "", compute, lambda value: True)
 
 
-def _entry(
+def _entry[T](
     source: _Source | None,
     purpose: str,
     text: str,

@@ -3,8 +3,6 @@
 Both are created once per process. They look up variables in a Scope instead of copying them.
 """
 
-from __future__ import annotations
-
 from collections.abc import (
     Callable,
     ItemsView,
@@ -14,7 +12,7 @@ from collections.abc import (
     Mapping,
     ValuesView,
 )
-from typing import Any, TypeVar
+from typing import Any
 
 from jinja2 import Environment, Template, nodes
 from jinja2.compiler import CodeGenerator, Frame
@@ -332,10 +330,7 @@ def text_environment(overrides: tuple[tuple[str, Any], ...] = ()) -> TextEnviron
     )
 
 
-_Environment = TypeVar("_Environment", bound=Environment)
-
-
-def _add_functions(environment: _Environment) -> _Environment:
+def _add_functions[E: Environment](environment: E) -> E:
     environment.optimized = False  # It would call filters such as random only once.
     environment.cache = None  # Its keys are relative names, which several roles may use.
     environment.globals.update(GLOBALS)

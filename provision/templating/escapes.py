@@ -4,8 +4,6 @@ Jinja decodes literals with a codec that warns of unknown escapes. In a program 
 into errors, the template would fail, and ``warnings.catch_warnings`` is not safe in threads.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

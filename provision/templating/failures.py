@@ -1,24 +1,20 @@
 """Convert exceptions of Jinja and of filters to errors that users can act on."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import traceback
 
 from jinja2 import nodes
 from jinja2.exceptions import SecurityError, TemplateNotFound, TemplateSyntaxError
 from jinja2.utils import missing
+lazy from jinja2 import Environment
 
 from provision.errors import Location, ProvisionError, TemplateError, did_you_mean
 from provision.templating.plugins import how_to_get
 from provision.templating.undefined import UndefinedUse, UndefinedVariable
 from provision.templating.values import has_markers
-
-if TYPE_CHECKING:
-    from jinja2 import Environment
-
-    from provision.templating.scope import Scope
+lazy from provision.templating.scope import Scope
 
 _UNKNOWN = r"No (?P<kind>filter|test) named '(?P<name>[^']+)'"
 _SHOWN_KEYS = 12
@@ -59,8 +55,6 @@ def describe(
 
 def line_of(error: BaseException, fallback: str | None) -> tuple[str | None, int]:
     """Return the template file and line that an error comes from. The line is 0 if unknown."""
-    import traceback  # imported here because it takes 4 ms
-
     # An included file that cannot be compiled has no frame in the traceback.
     if isinstance(error, TemplateSyntaxError) and error.filename:
         return error.filename, error.lineno

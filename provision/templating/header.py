@@ -1,7 +1,5 @@
 """The ``#jinja2:`` line at the top of a template, which sets options of Jinja."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Mapping
 from typing import Any

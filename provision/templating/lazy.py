@@ -3,8 +3,6 @@
 ``a: {x: 1, y: "{{ a.x }}"}`` works because access to ``a`` renders neither of its values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Protocol
 
@@ -55,7 +53,7 @@ class LazyDict(dict[Any, Any]):
         return super().__iter__()
 
     def get(self, key: Any, default: Any = None) -> Any:
-        return self[key] if key in self else default  # noqa: SIM401 - this is get itself
+        return self[key] if key in self else default
 
     def items(self) -> Any:
         return dict.items(self._all())

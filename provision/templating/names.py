@@ -1,7 +1,5 @@
 """Read templates without rendering them: their parts, and the variables that they use."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache

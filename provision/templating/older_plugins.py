@@ -1,7 +1,5 @@
 """Let the plugins of an Ansible that was installed for an older Python run in provision's."""
 
-from __future__ import annotations
-
 import ipaddress
 
 from provision.agent.foreign_start import allow_older_ansible

@@ -1,19 +1,13 @@
 """A cache that computes each value once, even when several threads request it together."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from functools import lru_cache, wraps
-from typing import ParamSpec, TypeVar
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 _lock = threading.RLock()
 
 
-def once(maxsize: int) -> Callable[[Callable[P, R]], Callable[P, R]]:
+def once[**P, R](maxsize: int) -> Callable[[Callable[P, R]], Callable[P, R]]:
     """Decorate a function like ``functools.lru_cache``, but let only one thread run it at a time.
 
     Hosts reach the same template at the same time. If each of them compiles it, all of them wait.

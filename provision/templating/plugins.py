@@ -7,8 +7,6 @@ The user's lookups and most plugins from collections need ansible-core, whose lo
 https://docs.ansible.com/ansible/latest/dev_guide/developing_locally.html
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import importlib.util
@@ -31,6 +29,7 @@ from provision.templating.lazy import finalize
 from provision.templating.purity import REPLACEMENTS
 from provision.templating.scope import Scope
 from provision.templating.undefined import Undefined
+lazy from provision.templating.fallbacks import FALLBACKS, full_name
 
 Function = Callable[..., Any]
 _CLASSES = {"filter": "FilterModule", "test": "TestModule"}
@@ -79,8 +78,6 @@ class Plugins:
 
     def installed(self, kind: str, name: str) -> Function | None:
         """Return a filter or test of an installed collection or provision's fallback, or None."""
-        from provision.templating.fallbacks import FALLBACKS, full_name
-
         name = full_name(kind, name)
         fallback = FALLBACKS[kind].get(name)
         try:

@@ -4,8 +4,6 @@ Everything that is not listed here may vary, read anything and write anything. T
 plugins, and functions that are added to provision later.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable
 

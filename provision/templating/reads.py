@@ -1,7 +1,5 @@
 """Record what templates read, so that a run can tell which tasks have used a secret."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

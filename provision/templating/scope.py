@@ -4,12 +4,10 @@ A child scope (for a loop item or a task's vars) shares the values that its pare
 except for variables that depend on a name which the child defines.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from jinja2.utils import missing
 
@@ -21,9 +19,7 @@ from provision.templating.names import CONTROLLER, names_mentioned, names_used
 from provision.templating.reads import current
 from provision.templating.undefined import error_placeholder
 from provision.templating.values import OMIT
-
-if TYPE_CHECKING:
-    from provision.agent.guard.password_store import PasswordStore
+lazy from provision.agent.guard.password_store import PasswordStore
 
 _UNKNOWN = object()
 _VOLATILE = frozenset({CONTROLLER, "hostvars"})

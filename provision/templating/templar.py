@@ -5,12 +5,10 @@ The semantics are those of ansible-core 2.19: a value that is a single expressio
 https://docs.ansible.com/ansible/latest/porting_guides/porting_guide_core_2.19.html
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from jinja2 import Environment
 
@@ -41,9 +39,7 @@ from provision.templating.undefined import (
     error_placeholder,
 )
 from provision.templating.values import OMIT, FallbackTemplate, has_markers, is_template
-
-if TYPE_CHECKING:
-    from provision.agent.guard.password_store import PasswordStore
+lazy from provision.agent.guard.password_store import PasswordStore
 
 _MUTATING_CALL = re.compile(
     r"\.(append|clear|extend|insert|pop|popitem|remove|reverse|setdefault|sort|update)\s*\("

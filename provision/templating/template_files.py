@@ -1,7 +1,5 @@
 """Template files: the variables that describe them, and the files that they include."""
 
-from __future__ import annotations
-
 import os
 import pwd
 from collections.abc import Callable, Iterator, MutableMapping, Sequence
@@ -9,7 +7,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from jinja2 import BaseLoader, Environment, Template
 from jinja2.exceptions import TemplateNotFound
@@ -17,9 +15,7 @@ from jinja2.exceptions import TemplateNotFound
 from provision.errors import TemplateError
 from provision.located import LocatedStr
 from provision.templating.bytecode import code_of
-
-if TYPE_CHECKING:
-    from provision.templating.scope import Scope
+lazy from provision.templating.scope import Scope
 
 
 def with_file_variables(scope: Scope, path: Path, name: str, dest: object = None) -> Scope:

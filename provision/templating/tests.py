@@ -1,7 +1,5 @@
 """The tests that templates can use, such as ``x is defined`` and ``result is changed``."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

@@ -4,11 +4,9 @@ A placeholder raises its error only when it is used, so that ``{{ a.b.c | defaul
 and an unused branch costs nothing. Most filters return a placeholder unchanged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cached_property
-from typing import Any, NoReturn, Self, TypeVar
+from typing import Any, NoReturn, Self
 
 import jinja2
 from jinja2.runtime import StrictUndefined
@@ -106,10 +104,7 @@ class Undefined(StrictUndefined):
         self.use()
 
 
-_Function = TypeVar("_Function", bound=Callable[..., Any])
-
-
-def takes_undefined(function: _Function) -> _Function:
+def takes_undefined[Function: Callable[..., Any]](function: Function) -> Function:
     """Mark a filter or test that accepts undefined values."""
     function.takes_undefined = True  # type: ignore[attr-defined]
     return function

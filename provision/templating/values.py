@@ -1,7 +1,5 @@
 """Decide which values are templates, and what stands for a result of ``omit``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.located import OMIT as OMIT

@@ -1,15 +1,14 @@
 """Compare versions: loose by default, strict, semantic (semver.org) or PEP 440."""
 
-from __future__ import annotations
-
 import operator
 import re
 from collections.abc import Callable
 from functools import total_ordering
 from typing import Any
 
+lazy from packaging.version import InvalidVersion, Version
+
 from provision.errors import TemplateError, did_you_mean
-from provision.extras import library_command
 
 _OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
     **dict.fromkeys(("==", "=", "eq"), operator.eq),
@@ -105,13 +104,6 @@ def _semantic(text: str) -> Any:
 
 
 def _pep440(text: str) -> Any:
-    try:
-        from packaging.version import InvalidVersion, Version
-    except ImportError:
-        raise TemplateError(
-            "pep440 versions need the Python package packaging",
-            hint=f"run `{library_command('packaging')}`",
-        ) from None
     try:
         return Version(text)
     except InvalidVersion:

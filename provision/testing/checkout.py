@@ -1,7 +1,5 @@
 """Let playbooks find the role or collection in whose checkout they are, and its requirements."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Find the tests of a role or a project."""
 
-from __future__ import annotations
-
 import glob
 import itertools
 import json
@@ -16,6 +14,7 @@ from pathlib import Path
 from provision import grouping, processes
 from provision.errors import UsageError
 from provision.verify.configuration import find_configuration
+lazy from provision.testing.node_tests import may_use_nodes
 
 _OF_MODULES = ("unit", "units", "integration", "sanity")
 """The folders in tests/ in which roles test their own modules."""
@@ -130,8 +129,6 @@ def _left_out_files(folder: Path, selected: Sequence[Path]) -> list[Path]:
 
 def _by_text(files: list[Path], folder: Path) -> list[Path]:
     """Return the files whose text may use nodes."""
-    from provision.testing.node_tests import may_use_nodes
-
     root = folder.resolve()
     return [file for file in files if may_use_nodes(root, root / file.relative_to(folder))]
 

@@ -4,8 +4,6 @@ Other commands may be reading the cache. So ansible-galaxy writes to a folder of
 role and collection is moved into place only when it is whole.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Name the hosts and plays of an inventory on which a test has not run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from provision import grouping

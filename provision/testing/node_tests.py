@@ -4,8 +4,6 @@ This file runs as a program, because collecting tests imports them. The source t
 those that reach nodes without a fixture, and those whose fixtures pytest cannot know.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import inspect

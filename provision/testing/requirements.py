@@ -3,8 +3,6 @@
 What is installed stays in use, because `provision play` and ansible-playbook would use it, too.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence
@@ -12,6 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+lazy from packaging.specifiers import InvalidSpecifier, SpecifierSet
 
 from provision.errors import DataError
 from provision.installed_ansible import project_requirements
@@ -154,8 +154,6 @@ def _installed_version(folder: Path) -> str:
 
 def _satisfies(version: str, required: str) -> bool:
     """Return whether a version is in a range such as ``>=1.0,<2``. A branch cannot be compared."""
-    from packaging.specifiers import InvalidSpecifier, SpecifierSet
-
     if not _RELEASE.fullmatch(version):
         return True
     parts = (part.strip() for part in required.split(","))

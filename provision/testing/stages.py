@@ -1,7 +1,5 @@
 """The stages of `provision test`: check the syntax, create the cluster, play twice, and verify."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -1,7 +1,5 @@
 """The runner, commands and settings that a test gets from its caller."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import chdir, contextmanager

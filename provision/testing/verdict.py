@@ -1,7 +1,5 @@
 """Count the checks that have run, because work that was skipped verifies nothing."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator

@@ -1,7 +1,5 @@
 """A session with an agent. Several requests can be in progress at once."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import threading

@@ -1,19 +1,32 @@
 """Log in to an SSH server with keys, ssh-agent or a password."""
 
-from __future__ import annotations
-
 import io
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives import serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+lazy from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+lazy from paramiko import (
+    Agent,
+    AuthenticationException,
+    BadAuthenticationType,
+    ECDSAKey,
+    Ed25519Key,
+    PasswordRequiredException,
+    PKey,
+    RSAKey,
+    SSHException,
+    Transport,
+)
+lazy from paramiko.pkey import UnknownKeyType
 
 from provision.errors import LoginRefused, Unreachable
 from provision.transport.route import Hop
 from provision.transport.target import PrivateKey
-
-if TYPE_CHECKING:
-    from paramiko import AuthenticationException, PKey, Transport
 
 PASSPHRASE_MISSING = "needs a passphrase"
 PASSPHRASE_WRONG = "needs a passphrase, and the password does not decrypt it"
@@ -27,8 +40,6 @@ def authenticate(transport: Transport, hop: Hop, host: str) -> None:
         TimeoutError: the server did not answer.
         paramiko.SSHException: the server closed the connection.
     """
-    from paramiko import AuthenticationException, BadAuthenticationType
-
     tried: list[str] = []
     accepted_methods: list[str] = []
     for label, key in _keys(hop, tried):
@@ -82,8 +93,6 @@ def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
             has_locked_key = has_locked_key or problem in (PASSPHRASE_MISSING, PASSPHRASE_WRONG)
     # ssh-agent may have an unlocked copy of a passphrase-protected key.
     if hop.use_agent or has_locked_key:
-        from paramiko import Agent
-
         for agent_key in Agent().get_keys():
             # Paramiko signs before it asks, so an unrelated security key would wait for a touch.
             if hop.password is not None and agent_key.get_name().startswith("sk-"):
@@ -93,9 +102,6 @@ def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
 
 def _parse(key: PrivateKey) -> tuple[PKey | None, str]:
     """Return a key for Paramiko, or the reason why it cannot be used."""
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization
-
     data = key.text.strip().encode() + b"\n"
     load: Any = serialization.load_pem_private_key
     if b"BEGIN OPENSSH" in data:
@@ -115,10 +121,6 @@ def _parse(key: PrivateKey) -> tuple[PKey | None, str]:
 
 def _for_paramiko(key: Any) -> PKey:
     """Convert a key of the package cryptography. Raises ValueError for other types than SSH's."""
-    from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-    from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-    from paramiko import ECDSAKey, Ed25519Key, RSAKey
-
     if isinstance(key, rsa.RSAPrivateKey):
         return RSAKey(key=key)
     if isinstance(key, ec.EllipticCurvePrivateKey):
@@ -131,9 +133,6 @@ def _for_paramiko(key: Any) -> PKey:
 
 
 def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from paramiko import PasswordRequiredException, PKey, SSHException
-    from paramiko.pkey import UnknownKeyType
 
     # The type stubs expect str, but the function expects bytes.
     passphrases: list[Any] = [None, password.encode()] if password else [None]

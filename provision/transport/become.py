@@ -1,7 +1,5 @@
 """Run programs as another user, and explain errors of sudo, sudo-rs and su."""
 
-from __future__ import annotations
-
 import json
 import re
 import secrets

@@ -1,7 +1,5 @@
 """The interface of connections: start programs, and exchange data with them."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable, Iterator, Sequence

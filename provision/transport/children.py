@@ -3,8 +3,6 @@
 They cannot prompt on the terminal, and Ctrl-C does not break a connection that the cleanup needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Run the agent in a container with `docker exec`, which needs neither sshd nor Ansible."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from types import SimpleNamespace

@@ -5,8 +5,6 @@ would find the real ssh without them. They are not in the user's home, so that a
 another user.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -4,8 +4,6 @@ The master does not listen on the user's ControlPath. ssh checks nothing when it
 so the name of the socket depends on everything that decides where and whether a login succeeds.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

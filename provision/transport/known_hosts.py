@@ -3,8 +3,6 @@
 See sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT". Lines with certificate authorities are ignored.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import fnmatch
@@ -13,14 +11,12 @@ import hmac
 import shlex
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy from paramiko import PKey
 
 from provision.errors import Unreachable
-
-if TYPE_CHECKING:
-    from paramiko import PKey
-
-    from provision.transport.route import Hop
+lazy from provision.transport.route import Hop
 
 
 class KnownKey(NamedTuple):

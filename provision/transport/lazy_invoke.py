@@ -5,8 +5,6 @@ a machine without ssh, ``Match exec`` use it. The command line calls `defer`; ot
 import provision are not affected.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from importlib.machinery import ModuleSpec, PathFinder
@@ -31,5 +29,5 @@ def defer() -> None:
 def load() -> None:
     """Load Invoke before its first use, in one thread at a time."""
     with _lock:
-        import paramiko  # noqa: F401 - its own import of Invoke must not run at the same time
-        from invoke import run  # noqa: F401
+        import paramiko  # noqa: F401, PLC0415 - it must not import Invoke at the same time
+        from invoke import run  # noqa: F401, PLC0415

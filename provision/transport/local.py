@@ -1,7 +1,5 @@
 """Run the agent as a child process of the controller (``connection: local``)."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pwd
@@ -11,6 +9,8 @@ import socket
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
+
+lazy from invoke.context import Context
 
 from provision import processes
 from provision.agent.guard import active as guard
@@ -89,8 +89,6 @@ class LocalConnection:
         return LocalChannel(process, ours)
 
     def runner(self) -> object:
-        from invoke.context import Context
-
         return Context()
 
     def close(self) -> None:

@@ -1,7 +1,5 @@
 """Explain a failed login of the system's ssh from its stderr."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import re

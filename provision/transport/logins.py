@@ -1,7 +1,5 @@
 """Limit how many logins run at the same time, and how long each may take."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

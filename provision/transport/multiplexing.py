@@ -4,8 +4,6 @@ A master process logs in and holds the connection. Each program is started by an
 which hands its stdin and stdout to the master. See ControlMaster in ssh_config(5).
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os

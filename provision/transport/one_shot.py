@@ -3,8 +3,6 @@
 The agent starts again for each request, receives it on stdin, and ends after its answer.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import secrets

@@ -4,8 +4,6 @@ ssh keeps the first value of each setting. The order of precedence is therefore:
 options, the target's fields, the user's arguments, provision's defaults, the configuration files.
 """
 
-from __future__ import annotations
-
 import getopt
 import math
 import os

@@ -1,7 +1,5 @@
 """The agent's code as a zip for nodes, and the command that starts it."""
 
-from __future__ import annotations
-
 import base64
 import functools
 import hashlib
@@ -11,6 +9,7 @@ import threading
 import zlib
 from dataclasses import dataclass
 from pathlib import Path
+lazy import zipfile
 
 import provision.agent
 from provision.agent import loader
@@ -68,8 +67,6 @@ class Payload:
 
     @functools.cached_property
     def _zip(self) -> bytes:
-        import zipfile
-
         buffer = io.BytesIO()
         with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
             for name, content in self.files.items():

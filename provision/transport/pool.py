@@ -1,14 +1,12 @@
 """Shared sessions: one connection per host, and one agent per user on it."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time
 from collections.abc import Callable, Hashable, Iterator
 from concurrent.futures import Future
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar
+from typing import Any, Protocol, Self
 
 from provision.agent.guard import active as guard
 from provision.errors import Unreachable, UsageError
@@ -31,9 +29,8 @@ from provision.transport.raw import run_raw
 from provision.transport.renewed_session import RenewedSession
 from provision.transport.startup import Inbox, StartUp
 from provision.transport.target import Become, Target
-
-if TYPE_CHECKING:
-    from provision.transport.one_shot import OneShotSession
+lazy from provision.transport.one_shot import OneShotSession, elevated_command
+lazy from provision.transport.ssh import SshConnection
 
 CLOSE_TIMEOUT = 3.0
 """The maximum number of seconds that close() waits."""
@@ -46,10 +43,7 @@ class _Closable(Protocol):
     def close(self) -> None: ...
 
 
-T = TypeVar("T", bound=_Closable)
-
-
-class Shelf(Generic[T]):
+class Shelf[T: _Closable]:
     """A thread-safe cache that opens one object per key, and reopens it if it has died."""
 
     def __init__(self) -> None:
@@ -202,8 +196,6 @@ class SessionPool:
                 session.end_idle_agent()
 
     def _open_one_shot(self, target: Target, become: Become | None) -> OneShotSession:
-        from provision.transport.one_shot import OneShotSession  # few playbooks need it
-
         assert target.plugin is not None
         return OneShotSession(target, target.plugin, become, self._gate.wait)
 
@@ -230,8 +222,6 @@ class SessionPool:
     ) -> tuple[int, str, str]:
         """Run a shell command without the agent. Raises Unreachable, TaskFailed."""
         if target.plugin is not None:
-            from provision.transport.one_shot import elevated_command
-
             line, password = elevated_command(["/bin/sh", "-c", command], become)
             rc, stdout, stderr = target.plugin.run(line, password)
             output, errors = stdout.decode("utf-8", "replace"), stderr.decode("utf-8", "replace")
@@ -324,8 +314,6 @@ def _connect(target: Target, *, is_repeated: bool = False, may_keep: bool = Fals
             with contextlib.suppress(Unreachable):
                 return _connect(replace(target, client="paramiko"))
             raise error from None
-    from provision.transport.ssh import SshConnection
-
     try:
         return SshConnection(target)
     except Unreachable as error:
@@ -366,7 +354,7 @@ def _start_agent(
     return channel, facts, inbox
 
 
-def _close_all(items: list[T]) -> None:
+def _close_all[T: _Closable](items: list[T]) -> None:
     threads = [threading.Thread(target=item.close, daemon=True) for item in items]
     for thread in threads:
         thread.start()

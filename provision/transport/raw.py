@@ -4,8 +4,6 @@ The system's ssh runs the commands itself. Otherwise, Fabric runs them over Para
 this machine. Both have the same ``run`` method, which can also answer sudo's password prompt.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re
@@ -15,6 +13,10 @@ import shlex
 import subprocess
 import time
 from typing import IO, Any, cast
+
+lazy from invoke.exceptions import CommandTimedOut, Failure, WatcherError
+lazy from invoke.watchers import StreamWatcher
+lazy from paramiko import SSHException
 
 from provision.errors import PasswordWrong, TaskFailed, Unreachable
 from provision.transport import children, lazy_invoke
@@ -208,9 +210,6 @@ def _run_with_invoke(
     timeout: float | None,
 ) -> tuple[int, str, str]:
     lazy_invoke.load()
-    from invoke.exceptions import CommandTimedOut, Failure, WatcherError
-    from invoke.watchers import StreamWatcher
-    from paramiko import SSHException
 
     class TooMuch(WatcherError):
         pass

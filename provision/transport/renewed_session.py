@@ -1,7 +1,5 @@
 """Sessions with the same results as if each request had its own process."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future

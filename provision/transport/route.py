@@ -4,8 +4,6 @@ The system's ssh reads the user's configuration (``ssh -G``). Only a machine wit
 on Paramiko's own reader, which knows neither Include nor most forms of Match.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import getpass
 import os
@@ -13,6 +11,8 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+
+lazy from paramiko import ConfigParseError, SSHConfig
 
 from provision import hostport
 from provision.errors import Location, UsageError
@@ -188,8 +188,6 @@ def _read_without_ssh(target: Target, address: str) -> dict[str, str]:
         return {}
     if not text:  # the server can then start its handshake while Paramiko is imported
         return {}
-    from paramiko import ConfigParseError, SSHConfig
-
     if "exec" in text:  # Paramiko runs `Match exec` with Invoke
         lazy_invoke.load()
     # Paramiko replaces %p and %r with the values of the configuration.

@@ -1,7 +1,5 @@
 """The interface of sessions: requests to a host's agent, and replies."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future

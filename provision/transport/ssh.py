@@ -4,8 +4,6 @@ Functions import from ``paramiko`` itself. Importing its submodules in several t
 fail, because they import each other.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import shlex
@@ -14,7 +12,11 @@ import subprocess
 import threading
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from fabric import Config, Connection
+lazy from paramiko import Channel, SSHException, Transport
+lazy from paramiko.agent import AgentRequestHandler
 
 from provision.errors import Unreachable
 from provision.transport import children, known_hosts, login_errors
@@ -24,10 +26,6 @@ from provision.transport.logins import Deadline
 from provision.transport.openssh import DEAD_AFTER, KEEPALIVE, Settings
 from provision.transport.route import Hop, route
 from provision.transport.target import Target
-
-if TYPE_CHECKING:
-    from paramiko import Channel, Transport
-
 
 # These algorithms are the fastest with hardware support. CBC, 3DES, MD5 and SHA-1 are outdated.
 CIPHERS = (
@@ -130,14 +128,10 @@ class SshConnection:
         return all(transport.is_active() for transport in self._transports)
 
     def start(self, argv: Sequence[str]) -> SshChannel:
-        from paramiko import SSHException
-
         try:
             channel = self._transports[-1].open_session(timeout=self._target.connect_timeout)
             channel.set_combine_stderr(True)
             if self._hop.forward_agent:
-                from paramiko.agent import AgentRequestHandler
-
                 AgentRequestHandler(channel)
             command = shlex.join(argv)
             with limited(DEAD_AFTER, channel.close):
@@ -154,8 +148,6 @@ class SshConnection:
         return SshChannel(channel)
 
     def runner(self) -> object:
-        from fabric import Config, Connection
-
         hop = self._hop
         connection = Connection(hop.address, user=hop.user, port=hop.port, config=Config(lazy=True))
         connection.transport = self._transports[-1]
@@ -187,8 +179,6 @@ class SshConnection:
                     raise
 
     def _log_in(self, hop: Hop, sock: Any, deadline: Deadline) -> Transport:
-        from paramiko import SSHException
-
         transport: Transport | None = None
         try:
             transport = _transport(hop, sock)
@@ -208,8 +198,6 @@ class SshConnection:
 
     def _socket(self, hop: Hop, deadline: Deadline) -> Any:
         if self._transports:
-            from paramiko import SSHException
-
             try:
                 return self._transports[-1].open_channel(
                     "direct-tcpip", (hop.address, hop.port), ("", 0), timeout=deadline.left
@@ -286,12 +274,10 @@ class SshConnection:
 
 def load() -> None:
     """Import Paramiko, which takes a tenth of a second."""
-    import paramiko  # noqa: F401
+    import paramiko  # noqa: F401, PLC0415
 
 
 def _transport(hop: Hop, sock: Any) -> Transport:
-    from paramiko import Transport
-
     transport = Transport(sock)
     options = transport.get_security_options()
     options.ciphers = [name for name in CIPHERS if name in options.ciphers]

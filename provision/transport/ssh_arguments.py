@@ -3,8 +3,6 @@
 Options that have no field of their own are passed to ssh as they are.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

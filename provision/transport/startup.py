@@ -1,7 +1,5 @@
 """Start an agent, and wait for its hello."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable

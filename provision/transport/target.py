@@ -1,7 +1,5 @@
 """The address and settings of a connection, independent of inventories."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 ssh checks no host key when it shares a master, and the master has not used the target's pin.
 """
 
-from __future__ import annotations
-
 import base64
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The connection behind the fixture ``host``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

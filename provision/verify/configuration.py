@@ -4,8 +4,6 @@ pytest does not get the file itself. Its other settings would apply to the built
 often need plugins that are installed only in the project's own environment.
 """
 
-from __future__ import annotations
-
 import argparse
 import configparser
 import os

@@ -4,8 +4,6 @@ A *symptom* is a finding that knows no more than a general remedy. Only symptoms
 second fault that has a repair of its own stays visible.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Describe why a user's own test failed, or why its file cannot be imported."""
 
-from __future__ import annotations
-
 import ast
 import linecache
 import re

@@ -1,17 +1,16 @@
 """Select the nodes of a test file, and look up their variables, in the cluster's inventory."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, ItemsView, Iterable, Mapping, Sequence, ValuesView
 from copy import deepcopy
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision.errors import InventoryError, UsageError
-
-if TYPE_CHECKING:
-    from provision.inventory import Inventory
+lazy from provision import grouping
+lazy from provision.inventory import Inventory
+lazy from provision.inventory.export import as_list
+lazy from provision.inventory.sources import load_inventory
 
 _SCHEMES = ("ansible", "ssh", "safe-ssh", "paramiko", "docker")
 """testinfra's connections whose host can be a node. provision uses its own connection for all."""
@@ -111,21 +110,15 @@ class NodeInventory:
         return UsageError(problem, hint=f"{self._hint()}, or give `provision test` --group NAME")
 
     def _hint(self) -> str:
-        from provision import grouping
-
         groups = ", ".join(sorted(set(self._inventory.groups) - {"ungrouped"}))
         return f"list nodes ({grouping.names(self._nodes)}) or groups ({groups})"
 
     @cached_property
     def _inventory(self) -> Inventory:
-        from provision.inventory.sources import load_inventory
-
         return self._load() if self._load else load_inventory([",".join(self._nodes) + ","])
 
     @cached_property
     def _hostvars(self) -> dict[str, dict[str, Any]]:
-        from provision.inventory.export import as_list
-
         return dict(as_list(self._inventory)["_meta"]["hostvars"])
 
 

@@ -4,8 +4,6 @@ That mode itself refuses two test files with the same name. It also puts the pro
 first, where a file such as secrets.py would replace a module that provision imports later.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Generator, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """testinfra's host, with modules that need no commands to find out what a node is."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Run checks in parallel in the background, while pytest collects their results one by one."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence

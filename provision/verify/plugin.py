@@ -1,7 +1,5 @@
 """Connect pytest and testinfra to a cluster: fixtures, parallel checks, and results."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys
@@ -11,7 +9,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -36,9 +34,7 @@ from provision.verify.results import (
     with_teardown,
 )
 from provision.verify.stops import forget_modules
-
-if TYPE_CHECKING:
-    from provision.inventory import Inventory
+lazy from provision.inventory import Inventory
 
 CLEANUP_TIMEOUT = 15.0
 """Seconds to wait for checks to clean up after an interruption."""

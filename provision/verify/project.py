@@ -3,8 +3,6 @@
 The tests run as root on the nodes, so a test that plain pytest leaves out must not run here either.
 """
 
-from __future__ import annotations
-
 import inspect
 import sys
 from collections.abc import Callable, Generator, Iterable, Sequence

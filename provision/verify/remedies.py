@@ -1,7 +1,5 @@
 """Select the repair to run first, and describe findings for programs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

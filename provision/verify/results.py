@@ -1,7 +1,5 @@
 """Describe the result of a check, from what pytest reports about its test."""
 
-from __future__ import annotations
-
 import traceback
 from collections.abc import Iterable, Sequence
 from dataclasses import astuple, dataclass, replace

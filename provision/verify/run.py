@@ -1,13 +1,10 @@
 """Run the verification suite against a cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -23,9 +20,7 @@ from provision.verify.plugin import Plan, VerifyPlugin
 from provision.verify.project import ProjectTests
 from provision.verify.results import SUITE, CheckResult, findings_of
 from provision.verify.stops import Stops
-
-if TYPE_CHECKING:
-    from provision.inventory import Inventory
+lazy from provision.inventory import Inventory
 
 AREAS = ("machine", "docker", "consul", "swarm")
 

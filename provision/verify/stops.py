@@ -1,7 +1,5 @@
 """Catch what ends pytest early: ``sys.exit``, ``pytest.exit``, and broken hooks or plugins."""
 
-from __future__ import annotations
-
 import sys
 import traceback
 from collections.abc import Collection, Generator

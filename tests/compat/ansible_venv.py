@@ -1,7 +1,5 @@
 """Install the oldest and the newest ansible-core in separate environments on first use."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

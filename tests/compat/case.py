@@ -1,7 +1,5 @@
 """Define a compatibility case: a playbook, its files, and how it is run."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

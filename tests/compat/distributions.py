@@ -1,7 +1,5 @@
 """Build and install the two distributions of the collection provision.cluster."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

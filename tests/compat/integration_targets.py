@@ -5,8 +5,6 @@
 The command fails if a target does not end as ``targets/sandbox.txt`` or ``targets/node.txt`` says.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

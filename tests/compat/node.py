@@ -1,7 +1,5 @@
 """Run a case on a real node, and copy its files back."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Iterator

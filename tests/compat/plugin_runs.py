@@ -1,7 +1,5 @@
 """List the installed plugins, and run a project with both ansible-playbook and provision."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

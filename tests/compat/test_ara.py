@@ -1,7 +1,5 @@
 """Record a whole run with ARA, and compare its database with that of ansible-playbook."""
 
-from __future__ import annotations
-
 import json
 import socket
 import sqlite3

@@ -1,7 +1,5 @@
 """With PROVISION_AS_ANSIBLE, cases that differ on purpose end as they do under ansible-playbook."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -5,8 +5,6 @@ The outcome of ansible-playbook is recorded next to each case, so these tests do
 the cases that need a real node.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The playbooks and the roles' variables are the real ones. Each file of tasks is 
 that prints what the role would make of the host, so no node is needed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

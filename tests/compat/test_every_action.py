@@ -4,8 +4,6 @@ The list comes from the installed packages. A new plugin fails a test until it h
 because an action that nobody has read could change this machine.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The list comes from the installed packages. A new plugin that replaces the outpu
 other fails a test until it is listed below, because it could send data to an outside service.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import socketserver

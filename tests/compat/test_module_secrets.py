@@ -1,7 +1,5 @@
 """The ``no_log`` parameters of modules are hidden, with the oldest and the newest ansible-core."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The objects that plugins receive, and the errors of plugins that cannot work."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Run callback and vars plugins through ansible-core, for behavior that no recorded case shows."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Let Ansible's module run the tasks that provision's own module does not implement."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

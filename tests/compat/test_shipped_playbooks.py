@@ -1,7 +1,5 @@
 """Check the shipped playbooks with ansible-lint."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

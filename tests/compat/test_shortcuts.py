@@ -1,7 +1,5 @@
 """The shortcuts through ansible-core's private names take effect, and change no result."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

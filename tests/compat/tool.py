@@ -1,7 +1,5 @@
 """Run a case with ansible-playbook or provision in a new folder, and return its outcome."""
 
-from __future__ import annotations
-
 import base64
 import os
 import re

@@ -1,7 +1,5 @@
 """Compare the outcome of a case with the recorded outcome of ansible-playbook."""
 
-from __future__ import annotations
-
 import difflib
 import json
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Collect the JSON and JUnit reports that only a real cluster can produce."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from pathlib import Path

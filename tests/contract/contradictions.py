@@ -1,7 +1,5 @@
 """The facts of a release that no longer hold, because users gain by the change."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 EVERY_RELEASE = "every release"

@@ -5,8 +5,6 @@
 The records in deployments/ belong to those very files. Never edit either; add a folder to stacks/.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -11,8 +11,6 @@ A fact has a path, such as ``("command", "up", "--nodes")``, and attributes:
 Any other attribute must stay as it is. A record has one fact per line, indented below its parent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from urllib.parse import quote

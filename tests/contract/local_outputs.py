@@ -1,7 +1,5 @@
 """Collect the exit codes and reports of commands that need no cluster."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Fail a test if provision breaks a promise of a release."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 

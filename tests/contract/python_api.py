@@ -1,7 +1,5 @@
 """Describe the supported Python API, which docs/reference/python.md lists."""
 
-from __future__ import annotations
-
 import ast
 import enum
 import importlib

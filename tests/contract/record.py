@@ -3,8 +3,6 @@
 Usage: python -m tests.contract.record FILE
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

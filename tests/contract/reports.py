@@ -1,7 +1,5 @@
 """Describe the keys of real JSON output, and the names in real JUnit reports."""
 
-from __future__ import annotations
-
 import json
 import re
 import xml.etree.ElementTree as ET

@@ -3,8 +3,6 @@
 This code also runs with the Python of earlier releases, so it must work with their layouts.
 """
 
-from __future__ import annotations
-
 import ast
 import importlib
 import json

@@ -1,7 +1,5 @@
 """The contract notices each kind of break, and accepts compatible changes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

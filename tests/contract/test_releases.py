@@ -3,8 +3,6 @@
 The tests on clusters in tests/integration compare the remaining section, the output of clusters.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from functools import partial

@@ -3,8 +3,6 @@
 They run on simulated nodes, with the real restic.
 """
 
-from __future__ import annotations
-
 import copy
 import io
 import json

@@ -1,7 +1,5 @@
 """Scripts deploy a stack from several files, and data gets a second writer only with a label."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tell the default software from its stand-ins, and route requests through the routing mesh."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass

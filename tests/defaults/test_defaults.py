@@ -4,8 +4,6 @@ PROVISION_TEST_DRIVER  docker, libvirt or virtualbox
 PROVISION_TEST_UP      further options of `provision up`, such as mirrors or fewer nodes
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -4,8 +4,6 @@ One example can show several differences. Each rule therefore checks provision's
 only its own aspect of the runs. What remains after all applicable rules must be equal.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import replace

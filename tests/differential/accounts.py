@@ -4,8 +4,6 @@ A state maps /etc/passwd and its like to additional lines, and other paths to en
 ``[kind, mode, uid, gid, content]``.
 """
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

@@ -4,8 +4,6 @@ Each difference has a rule. It receives an example and both runs, checks that pr
 the difference promises, and returns the reference's run without that difference.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any

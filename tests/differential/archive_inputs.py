@@ -1,7 +1,5 @@
 """The trees that tests pack, and those that they unpack over."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Run one example under both tools, and compare what they report and what they leave behind."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Generate Compose files, and write them to a folder."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field

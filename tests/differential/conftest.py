@@ -1,7 +1,5 @@
 """Provide this machine and a folder on it."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Ask the reference about its parameters, and compare its declarations with provision's."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import subprocess

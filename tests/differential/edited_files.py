@@ -1,7 +1,5 @@
 """Inspect the file ``f`` in the runs of a module that edits text."""
 
-from __future__ import annotations
-
 import functools
 from collections import Counter
 

@@ -3,8 +3,6 @@
 Paths in the arguments are relative to the test's folder until `check` runs the example.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 

@@ -4,8 +4,6 @@ Where the reference is no guide, because a listed difference applies, provision 
 exactly the predicted state. The model covers the values that `trees` generates.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 import time

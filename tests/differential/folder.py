@@ -1,7 +1,5 @@
 """A folder on this machine as the world of modules that work on files."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

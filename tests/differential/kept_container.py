@@ -4,8 +4,6 @@ Ansible's check mode lists every setting that differs from the task. Provision m
 each one in place, or have a listed reason to leave it, and must have changed nothing else.
 """
 
-from __future__ import annotations
-
 import copy
 
 NAME = "container df-app"

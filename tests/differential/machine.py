@@ -1,7 +1,5 @@
 """Run a module of either tool on this machine or on a node."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ Each has a function that takes the reference's run and puts in what provision pr
 The result of all of them must be provision's run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import PurePosixPath

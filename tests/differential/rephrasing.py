@@ -3,8 +3,6 @@
 If the reference merely failed on such input, nothing would check what provision does with it.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Small Molecule scenarios, and edits that may break them."""
 
-from __future__ import annotations
-
 import copy
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Compare two stacks setting by setting."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Run tasks that have a part on the controller, such as copy and template, under both tools."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

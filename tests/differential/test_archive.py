@@ -1,7 +1,5 @@
 """archive agrees with the reference, and removes nothing that is not in the finished archive."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

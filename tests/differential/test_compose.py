@@ -3,8 +3,6 @@
 That output is one file with long forms, absolute paths and no variables. It needs no Engine.
 """
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Generated declarations and arguments go through provision's and the reference's validation."""
 
-from __future__ import annotations
-
 import copy
 import datetime as dt
 import json

@@ -1,7 +1,5 @@
 """copy and template agree with the reference, including their parts on the controller."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Each module declares its parameters and their relations as the reference's module does."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

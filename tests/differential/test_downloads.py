@@ -1,7 +1,5 @@
 """get_url and uri replace a file only when the reference does."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer

@@ -1,7 +1,5 @@
 """assemble, known_hosts and sysctl agree with the reference. sysctl only edits its file."""
 
-from __future__ import annotations
-
 import base64
 import struct
 

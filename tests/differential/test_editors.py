@@ -1,7 +1,5 @@
 """lineinfile, blockinfile, replace and ini_file agree with the reference."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The module file agrees with the reference."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """find and stat agree with the reference. What find returns is often deleted by the next task."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Generated ``key=value`` lines and commands are split by provision and by the reference."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """git agrees with the reference about what happens to a checkout that holds local work."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """unarchive agrees with the reference for archives that tar and zip made."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 

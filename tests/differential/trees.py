@@ -1,7 +1,5 @@
 """Generate small trees of files, and paths in them. ``@/`` stands for the tree's folder."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

@@ -4,8 +4,6 @@ Where the reference deviates, provision's result must still be exactly this one.
 checked in all other examples too, in which it therefore agrees with the reference.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 from dataclasses import dataclass, replace

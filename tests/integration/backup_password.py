@@ -1,7 +1,5 @@
 """The password of the files that `swarm backup` and `consul backup` write in tests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 PASSWORD = "only for this scenario"

@@ -1,7 +1,5 @@
 """Run the ``provision`` command in a folder, as a user does."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

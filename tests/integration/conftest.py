@@ -3,8 +3,6 @@
 Tests that need an Engine fail without one. They are never skipped.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import shutil

@@ -1,7 +1,5 @@
 """Run an HTTP proxy on this machine that requires a password, as many companies do."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import select

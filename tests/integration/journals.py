@@ -1,7 +1,5 @@
 """Collect the journals of nodes for the report of a failed test."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 

@@ -1,7 +1,5 @@
 """Run `provision machine` as a user does, and connect to a machine's Docker Engine over TLS."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

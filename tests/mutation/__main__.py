@@ -3,8 +3,6 @@
 A run continues where an earlier one with the same seed has stopped.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import fcntl

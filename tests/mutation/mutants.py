@@ -4,8 +4,6 @@ cosmic-ray's operators change conditions and comparisons. It has none that disab
 call or filter, which is how a safeguard usually gets lost, so these are added here.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 

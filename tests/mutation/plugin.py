@@ -3,8 +3,6 @@
 Each mutant runs in a fork. cosmic-ray's own runner would start Python and all tests each time.
 """
 
-from __future__ import annotations
-
 import gc
 import importlib
 import json

@@ -1,7 +1,5 @@
 """Keep what each test reaches and which mutants it notices, so that a later run can continue."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from contextlib import suppress

@@ -4,8 +4,6 @@ bubblewrap gives it a network with only loopback, and its own processes, /tmp an
 system's programs and the checkout read-only, and no socket of a Docker Engine or an SSH agent.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The code that gets mistakes, and the tests that may notice them. A folder has all its files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -1,7 +1,5 @@
 """Generate pages of the documentation; see scripts/generate-docs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any

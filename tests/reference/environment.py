@@ -1,7 +1,5 @@
 """Generate docs/reference/environment.md. A test compares these tables with the source."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Write tables in Markdown."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Generate docs/reference/provision-yaml.md from the file's schema and the roles' arguments."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Any

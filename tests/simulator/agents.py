@@ -1,7 +1,5 @@
 """Answer what the controller sends to simulated machines: modules, calls and streams."""
 
-from __future__ import annotations
-
 import ast
 import base64
 import io

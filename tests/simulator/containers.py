@@ -1,7 +1,5 @@
 """Containers that write rows as a database does."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 

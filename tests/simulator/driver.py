@@ -1,7 +1,5 @@
 """Create, switch and destroy simulated machines."""
 
-from __future__ import annotations
-
 import shutil
 
 from provision.errors import MachineError

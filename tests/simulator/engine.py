@@ -1,7 +1,5 @@
 """The API of a simulated machine's Docker Engine."""
 
-from __future__ import annotations
-
 from provision.cluster.swarm.state import parse_identity
 from tests.simulator.images import digest_of, image_id
 from tests.simulator.machines import CERTIFICATE, LOG

@@ -1,7 +1,5 @@
 """Fixtures with a simulated cluster and a real restic repository."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

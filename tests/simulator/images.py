@@ -1,7 +1,5 @@
 """Derive an image's properties from the text that stands for its content."""
 
-from __future__ import annotations
-
 import hashlib
 
 

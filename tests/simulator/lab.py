@@ -4,8 +4,6 @@ The controller's code is real, and so is the agent's for data, restarts and surv
 SSH, playbooks, health checks and Consul are replaced.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import re

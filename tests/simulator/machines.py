@@ -1,7 +1,5 @@
 """Machines whose disks are folders, with their tasks and their shell."""
 
-from __future__ import annotations
-
 import re
 import secrets
 import shutil

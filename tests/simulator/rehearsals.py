@@ -1,7 +1,5 @@
 """Inventories with plain machines, and their simulated rehearsals."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 NODES = """\

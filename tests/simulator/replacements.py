@@ -1,7 +1,5 @@
 """Replace all that would leave this process with the simulation, including playbooks."""
 
-from __future__ import annotations
-
 import base64
 import json
 import pkgutil

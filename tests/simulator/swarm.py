@@ -1,7 +1,5 @@
 """A swarm in memory: its objects, its part of the Engine's API, and the placement of tasks."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Run the soak test, or only print its operations: ``python -m tests.soak``."""
 
-from __future__ import annotations
-
 import json
 import math
 import random

@@ -1,7 +1,5 @@
 """Keep a user's data and configuration on one node, and check them after every operation."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from functools import partial

@@ -1,7 +1,5 @@
 """Run commands on the cluster of the soak test, as a user does."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

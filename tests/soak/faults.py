@@ -4,8 +4,6 @@ Each function causes one fault and returns when the fault is over. Afterwards, t
 `provision status` suggests repair the cluster.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import os

@@ -1,7 +1,5 @@
 """Kill the controller at random moments while it creates, changes and removes a small cluster."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import time

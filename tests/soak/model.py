@@ -1,7 +1,5 @@
 """Define the declared state of a cluster in the soak test, and the operations that it allows."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 

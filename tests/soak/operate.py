@@ -1,7 +1,5 @@
 """Run each kind of operation, and wait until the cluster is healthy again."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence

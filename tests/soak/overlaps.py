@@ -1,7 +1,5 @@
 """Deploy a stack with a new volume while another command runs. Neither may harm the other."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import signal

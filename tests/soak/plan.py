@@ -1,7 +1,5 @@
 """Choose a sequence of operations. The same seed always results in the same sequence."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence

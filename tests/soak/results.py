@@ -1,7 +1,5 @@
 """Record each fault of the soak test, and how the cluster recovered."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from dataclasses import dataclass

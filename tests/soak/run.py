@@ -1,7 +1,5 @@
 """Run the soak test: create the cluster, run the operations, and search for lost data."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math

@@ -1,7 +1,5 @@
 """Run a PostgreSQL without constraints, which has to keep every row that it has acknowledged."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Write the Compose file of the services in the soak test."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

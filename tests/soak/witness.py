@@ -1,7 +1,5 @@
 """Write keys to Consul continuously, even if nodes restart, fail or get new tokens."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable, Iterator, Sequence

@@ -6,8 +6,6 @@ PROGRAM is the release's ``provision``; the default is the one next to this Pyth
 needs a Docker Engine, Vagrant and restic, and runs up to two nodes.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Read the recorded files of the releases."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Mapping

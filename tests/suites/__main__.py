@@ -1,7 +1,5 @@
 """Print the test files of suites for pytest, or update their durations. Reasons go to stderr."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

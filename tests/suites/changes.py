@@ -1,7 +1,5 @@
 """Decide which tests the changed files can affect."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import dataclass
 from pathlib import PurePosixPath

@@ -1,7 +1,5 @@
 """Read suites.toml."""
 
-from __future__ import annotations
-
 import os
 import tomllib
 from dataclasses import dataclass

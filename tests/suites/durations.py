@@ -3,8 +3,6 @@
 Shares do not depend on the speed of a machine. They order the files, and hold the gate's budget.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import statistics

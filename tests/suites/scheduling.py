@@ -1,7 +1,5 @@
 """A pytest plugin that starts the longest files first, and measures the files that pass."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 

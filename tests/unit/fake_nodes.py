@@ -1,7 +1,5 @@
 """Fake nodes for testing checks and commands that query nodes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """A swarm as plain data, from which the planners get their snapshots. Names are also IDs."""
 
-from __future__ import annotations
-
 import base64
 import json
 import zlib

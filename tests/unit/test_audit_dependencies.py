@@ -1,7 +1,5 @@
 """Test the audit of the locked dependencies with the real pip-audit and a stand-in for OSV."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

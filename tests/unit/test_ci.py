@@ -1,7 +1,5 @@
 """The files in ci/ and the documentation's examples follow the schemas of GitHub and GitLab."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

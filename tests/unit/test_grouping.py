@@ -1,7 +1,5 @@
 """Messages that many nodes share are shown once, and the exceptions in full."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision import grouping

@@ -1,7 +1,5 @@
 """The YAML parser records the location of each value."""
 
-from __future__ import annotations
-
 import re
 import tracemalloc
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """`make mutants` finds its files, sees which statements run, and never runs as root."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.mutation import probes, records, sandbox, scope

@@ -1,7 +1,5 @@
 """Programs that use the Python names of earlier releases keep working."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import subprocess

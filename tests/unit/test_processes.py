@@ -1,7 +1,5 @@
 """Child processes neither take the user's input, nor stop, nor outlive Ctrl-C."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,16 +1,14 @@
 """The generated documentation matches the current code."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from provision.cli.deprecated import SPELLINGS
 
 from provision import errors
-from provision.cli.deprecated import SPELLINGS
 from provision.runner import run
 from tests.reference import commands, environment, pages
 

@@ -1,7 +1,5 @@
 """Read users' files in the encodings in which editors save them, up to a size limit."""
 
-from __future__ import annotations
-
 import codecs
 import json
 import os

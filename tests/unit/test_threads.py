@@ -1,7 +1,5 @@
 """Leaving a thread pool's `with` block waits for its threads, except after Ctrl-C."""
 
-from __future__ import annotations
-
 import threading
 import time
 

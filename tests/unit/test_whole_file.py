@@ -1,7 +1,5 @@
 """Files are replaced atomically, with the requested permissions."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

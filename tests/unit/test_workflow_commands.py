@@ -1,7 +1,5 @@
 """Under GitHub Actions, only provision's own annotations are workflow commands."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

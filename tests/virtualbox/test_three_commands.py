@@ -3,8 +3,6 @@
 tests/integration/machines/virtualbox explains which parts of VirtualBox are real.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

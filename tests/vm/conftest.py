@@ -6,8 +6,6 @@ PROVISION_TEST_BOX   the box to use; by default, `provision image box` creates o
 PROVISION_TEST_KEEP  a folder in which the machines are kept for the next run
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

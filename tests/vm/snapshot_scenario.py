@@ -1,7 +1,5 @@
 """The snapshot commands on two VMs without Docker and Consul, for each hypervisor."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 UP = ("up", "--nodes", "2", "--managers", "1", "--cpus", "1", "--memory", "768", "--no-install")

@@ -1,7 +1,5 @@
 """Boot a cloud image with libvirt."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

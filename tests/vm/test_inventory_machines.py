@@ -1,7 +1,5 @@
 """Create two VMs of different sizes from an inventory with libvirt, and resize one by an edit."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

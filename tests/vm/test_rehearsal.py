@@ -1,7 +1,5 @@
 """Rehearse a repository on two libvirt VMs, and compare that with a run on stand-in servers."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Save and restore libvirt's VMs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.cluster.conftest import CommandLine

@@ -1,7 +1,5 @@
 """Test the shipped Vagrantfile with Vagrant."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

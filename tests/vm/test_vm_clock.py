@@ -3,8 +3,6 @@
 This needs a VM, because a container shares its host's clock.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

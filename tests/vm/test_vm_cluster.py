@@ -1,7 +1,5 @@
 """Test the routing mesh and encrypted overlay networks, which need one kernel per node."""
 
-from __future__ import annotations
-
 import secrets
 import time
 import urllib.request

@@ -4,8 +4,6 @@ tests/integration/cluster/commands/machine tests every option on container nodes
 file cover behavior that depends on the driver. They share the last machine.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Resize, stop and start VMs that hold data."""
 
-from __future__ import annotations
-
 import pytest
 
 from .conftest import IMAGE, Cluster

@@ -1,7 +1,5 @@
 """Remove one of the shared VMs. This file's name sorts last, because the others need all VMs."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """provision image: manage the images of services (``services``) and of nodes (``nodes``)."""
 
-from __future__ import annotations
-
 import click
 
 from provision.cli.context import common_options

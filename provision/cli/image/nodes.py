@@ -1,8 +1,7 @@
 """Build, list and remove the images of container nodes and the boxes of VMs."""
 
-from __future__ import annotations
-
 from pathlib import Path
+lazy import shutil
 
 import click
 
@@ -12,6 +11,20 @@ from provision.cli.output import progress, steps, table
 from provision.cli.shape_options import DISK
 from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.machines.releases import as_codename, is_ubuntu
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.commands.bake import bake as build_image
+lazy from provision.cluster.commands.bake import remove_abandoned
+lazy from provision.cluster.project.project_roles import copies_in
+lazy from provision.errors import UsageError
+lazy from provision.machines.baked_image import node_images, remove
+lazy from provision.machines.docker.engine import Engine
+lazy from provision.machines.docker.node_image import NodeImages
+lazy from provision.machines.driver import Problem
+lazy from provision.machines.vagrant import boxes
+lazy from provision.machines.vagrant.box import Box, build
+lazy from provision.machines.vagrant.driver import VagrantDriver
+lazy from provision.machines.vagrant.image import parse
+lazy from provision.machines.vagrant.options import Options, choose_provider
 
 release_option = click.option(
     "--release",
@@ -27,9 +40,6 @@ release_option = click.option(
 @common_options
 def ls(as_json: bool = False) -> None:
     """List node images."""
-    from provision.machines.baked_image import node_images
-    from provision.machines.docker.engine import Engine
-
     images = node_images(Engine())
     if as_json:
         keys = ("name", "id", "size", "created", "base", "machines")
@@ -63,9 +73,6 @@ def node(release: str) -> None:
 
     `provision up` also builds the image if it is missing.
     """
-    from provision.machines.docker.engine import Engine
-    from provision.machines.docker.node_image import NodeImages
-
     click.echo(NodeImages(Engine()).ensure(release, progress))
 
 
@@ -81,10 +88,6 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
     `provision up` also builds it if it is missing. The image contains nothing that belongs to a
     single node: no keys, certificates, machine ID, or logs.
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands.bake import bake as build_image
-    from provision.cluster.project.project_roles import copies_in
-
     with open_output(ctx) as output:
         baked = build_image(
             release,
@@ -103,9 +106,6 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
 @common_options
 def rm(images: tuple[str, ...]) -> None:
     """Remove node images that no machine uses."""
-    from provision.machines.baked_image import remove
-    from provision.machines.docker.engine import Engine
-
     remove(Engine(), images)
     for image in images:
         click.echo(f"{image}: removed")
@@ -115,10 +115,6 @@ def rm(images: tuple[str, ...]) -> None:
 @common_options
 def prune() -> None:
     """Remove all node images that no machine uses."""
-    from provision.cluster.commands.bake import remove_abandoned
-    from provision.machines.baked_image import node_images, remove
-    from provision.machines.docker.engine import Engine
-
     remove_abandoned()
     engine = Engine()
     images = node_images(engine)
@@ -147,13 +143,6 @@ def prepare(image: str | None, provider: str | None, force: bool) -> None:
     IMAGE is a value of `provision up --image`, by default Debian's cloud image. `provision up` also
     creates the box if it is missing. Existing machines are not changed.
     """
-    from provision.errors import UsageError
-    from provision.machines.driver import Problem
-    from provision.machines.vagrant import boxes
-    from provision.machines.vagrant.driver import VagrantDriver
-    from provision.machines.vagrant.image import parse
-    from provision.machines.vagrant.options import Options, choose_provider
-
     source = parse(image and as_codename(image))
     if source.kind == "name":
         raise UsageError(
@@ -198,10 +187,6 @@ def box(
     Downloads only packages, from this machine's package mirror. The same packages always produce
     the same root file system, whose hash is printed.
     """
-    import shutil
-
-    from provision.machines.vagrant.box import Box, build
-
     provider = provider or ("virtualbox" if shutil.which("VBoxManage") else "libvirt")
     file = output or Path(f"{release}-{provider}.box")
     digest = build(Box(provider, release, disk, include), file.absolute(), progress)

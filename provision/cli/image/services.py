@@ -1,7 +1,5 @@
 """Build and distribute images for services: provision image push, pack and registry."""
 
-from __future__ import annotations
-
 import shlex
 import tempfile
 from collections.abc import Sequence
@@ -16,6 +14,17 @@ from provision.cli.shape_options import pairs
 from provision.errors import UsageError
 from provision.notices import Notice
 from provision.terminal import clean
+lazy from provision.cli.console import open_output
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.commands import registry as registries
+lazy from provision.cluster.commands.push import push_images
+lazy from provision.cluster.images import programs as files
+lazy from provision.cluster.images.pack import Settings, Tree
+lazy from provision.cluster.images.pack import pack as write_archive
+lazy from provision.cluster.images.push import Pushed
+lazy from provision.cluster.images.registry import registry_of
+lazy from provision.cluster.images.source import ImageSource
+lazy from provision.stacks.pushed_builds import record_push
 
 
 @click.command("push")
@@ -56,13 +65,6 @@ def push(
     Services stay on their earlier build until you deploy their stack, or run `provision docker
     service update --force SERVICE`.
     """
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.commands.push import push_images
-    from provision.cluster.images.push import Pushed
-    from provision.cluster.images.registry import registry_of
-    from provision.cluster.images.source import ImageSource
-    from provision.stacks.pushed_builds import record_push
-
     if to_registry and (force or pattern != "all"):
         raise UsageError("--registry cannot be used with --nodes or --force")
     exit_code = 0
@@ -184,10 +186,6 @@ def pack(
       provision image pack ruff:1 --wheel ruff --entrypoint ruff
       provision image pack tools:1 --deb busybox-static --program /usr/bin/curl
     """
-    from provision.cluster.images import programs as files
-    from provision.cluster.images.pack import Settings, Tree
-    from provision.cluster.images.pack import pack as write_archive
-
     tree = Tree()
     with tempfile.TemporaryDirectory(prefix="provision-pack-") as scratch:
         files.add_packages(tree, packages, Path(scratch))
@@ -269,9 +267,6 @@ def registry(
 
     The registry uses TLS, and only the cluster's nodes have access to it.
     """
-    from provision.cli.console import open_output
-    from provision.cluster.commands import registry as registries
-
     cluster = settings(ctx).cluster
     with open_output(ctx) as output:
         service = registries.run(

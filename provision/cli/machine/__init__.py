@@ -4,18 +4,13 @@
 ``show`` those that print information. ``create`` creates machines.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import LazyGroup
-
-if TYPE_CHECKING:
-    from provision.cluster.connections.machine_lookup import ClusterMachine
+lazy from provision.cluster.connections.machine_lookup import ClusterMachine, find
 
 COMMANDS = {
     "create": ("create:create", "Create a machine with Docker, or adopt a server."),
@@ -63,8 +58,6 @@ def find_machine(ctx: click.Context, name: str | None) -> ClusterMachine:
     Raises:
         UsageError: the machine does not exist, or the name is ambiguous.
     """
-    from provision.cluster.connections.machine_lookup import find
-
     options = settings(ctx)
     return find(options.workspace, options.cluster, name, only_cluster=bool(options.named))
 

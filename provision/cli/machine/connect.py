@@ -1,10 +1,7 @@
 """Connect to a machine or its Docker Engine: provision machine ssh, scp, mount, env and config."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -12,10 +9,29 @@ from provision.cli.consul import SHELLS, close_option, close_tunnels
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.machine import find_machine, find_node, name_argument
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.connections.machine_lookup import ClusterMachine
+lazy from provision.cluster.cluster import Cluster
+lazy from provision.cluster.commands.machine import shell_env
+lazy from provision.cluster.commands.machine.shell_env import engine_url
+lazy from provision.cluster.commands.machine.transfer import (
+    copy_command,
+    mount_command,
+    remote,
+    unmount_command,
+)
+lazy from provision.cluster.connections import platforms
+lazy from provision.cluster.connections.docker_context import make_context
+lazy from provision.cluster.connections.login_choice import fall_back
+lazy from provision.cluster.connections.machine_lookup import (
+    ClusterMachine,
+    all_machines,
+    by_cluster,
+)
+lazy from provision.cluster.connections.node_ssh import NO_CONNECTION
+lazy from provision.cluster.connections.reach import require_engine, run, shell
+lazy from provision.cluster.credentials import docker_tls
+lazy from provision.machines.docker.guests import log_in
+lazy from provision.machines.driver import ENGINE_PORT
+lazy from provision.machines.store import ClusterStore
 
 
 @click.command(
@@ -38,10 +54,6 @@ def ssh(
       provision ssh swarm-node-1      # open a shell
       provision ssh 1 docker node ls  # run a command on the first node
     """
-    from provision.cluster.connections.reach import shell
-    from provision.machines.docker.guests import log_in
-    from provision.machines.store import ClusterStore
-
     store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
     if not forwards and (code := log_in(store, name, remote)) is not None:
         return code
@@ -66,13 +78,6 @@ def scp(
 
     SOURCE and TARGET are local paths or MACHINE:PATH.
     """
-    from provision.cluster.commands.machine.transfer import copy_command
-    from provision.cluster.connections import platforms
-    from provision.cluster.connections.login_choice import fall_back
-    from provision.cluster.connections.node_ssh import NO_CONNECTION
-    from provision.cluster.connections.reach import run
-    from provision.machines.store import ClusterStore
-
     store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
     if (code := platforms.copy(store, source, target)) is not None:
         return code
@@ -105,9 +110,6 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
     Symbolic links in the folder point to files on this computer. Do not follow them if untrusted
     users can write to the folder.
     """
-    from provision.cluster.commands.machine.transfer import mount_command, remote, unmount_command
-    from provision.cluster.connections.reach import run
-
     remote_path = remote(source)
     if remote_path is None:
         raise UsageError(
@@ -152,10 +154,6 @@ def env(
       docker info
       eval "$(provision env --unset --close)"
     """
-    from provision.cluster.commands.machine import shell_env
-    from provision.cluster.connections.reach import require_engine
-    from provision.machines.driver import ENGINE_PORT
-
     if close:
         machine = find_machine(ctx, name) if name else None
         clusters = [machine.cluster] if machine else _selected_clusters(ctx)
@@ -168,8 +166,6 @@ def env(
         lines = shell_env.unset_lines(shell, [*shell_env.VARIABLES, "DOCKER_CONTEXT"])
         command_line += "--unset"
     elif context:
-        from provision.cluster.connections.docker_context import make_context
-
         machine = find_node(ctx, name)
         lines = [
             *shell_env.unset_lines(shell),
@@ -189,8 +185,6 @@ def env(
 
 def _selected_clusters(ctx: click.Context) -> list[Cluster]:
     """Return the cluster of --cluster, or else all clusters."""
-    from provision.cluster.connections.machine_lookup import all_machines, by_cluster
-
     common = settings(ctx)
     machines = all_machines(common.workspace, common.cluster if common.named else None)
     return [group[0].cluster for group in by_cluster(machines)]
@@ -207,9 +201,6 @@ def config(ctx: click.Context, /, name: str | None) -> None:
     Examples:
       docker $(provision machine config swarm-node-1) ps
     """
-    from provision.cluster.commands.machine.shell_env import engine_url
-    from provision.cluster.credentials import docker_tls
-
     machine = find_node(ctx, name)
     files = docker_tls.client_files(machine.cluster, machine.name)
     url = engine_url(machine)

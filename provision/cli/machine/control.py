@@ -4,8 +4,6 @@ The commands are provision machine start, stop, restart, kill, rm, provision, re
 upgrade.
 """
 
-from __future__ import annotations
-
 import click
 
 from provision.cli.console import open_output
@@ -18,6 +16,7 @@ from provision.cli.operation import (
 )
 from provision.cli.output import progress
 from provision.errors import UsageError
+lazy from provision.cluster.commands.machine import lifecycle
 
 
 @click.command("start")
@@ -86,15 +85,13 @@ def rm(
 
     An adopted server is only removed from the cluster, and does not change.
     """
-    from provision.cluster.commands.machine.lifecycle import remove_all
-
     if not names:
         raise UsageError(
             "the name of the machine is missing", hint="run `provision machine ls` to list machines"
         )
     machines = find_machines(ctx, names)
     answers = consent(yes=yes or force, delete_volumes=delete_volumes)
-    remove_all(machines, force=force, consent=answers, progress=progress)
+    lifecycle.remove_all(machines, force=force, consent=answers, progress=progress)
 
 
 @click.command("provision")
@@ -104,10 +101,10 @@ def rm(
 @gated
 def provision(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Set up Docker on machines again."""
-    from provision.cluster.commands.machine.lifecycle import provision
-
     with open_output(ctx) as output:
-        provision(find_machines(ctx, names), progress=output.progress, subscribers=[output])
+        lifecycle.provision(
+            find_machines(ctx, names), progress=output.progress, subscribers=[output]
+        )
 
 
 @click.command("upgrade")
@@ -120,10 +117,8 @@ def upgrade(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 
     Installs the newest version in each machine's package source.
     """
-    from provision.cluster.commands.machine.lifecycle import upgrade
-
     with open_output(ctx) as output:
-        upgrade(find_machines(ctx, names), progress=output.progress, subscribers=[output])
+        lifecycle.upgrade(find_machines(ctx, names), progress=output.progress, subscribers=[output])
 
 
 @click.command("regenerate-certs")
@@ -145,12 +140,10 @@ def regenerate_certs(
 
     Docker restarts on each machine that gets a new certificate, together with its containers.
     """
-    from provision.cluster.commands.machine.lifecycle import regenerate
-
     machines = find_machines(ctx, names)
     answers = consent(yes=force, option="--force")
     with open_output(ctx) as output:
-        regenerate(
+        lifecycle.regenerate(
             machines,
             client=client_certs,
             consent=answers,
@@ -160,14 +153,12 @@ def regenerate_certs(
 
 
 def _start(ctx: click.Context, names: tuple[str, ...], *, stop_first: bool) -> None:
-    from provision.cluster.commands.machine.lifecycle import start
-
     with open_output(ctx) as output:
         machines = find_machines(ctx, names)
-        start(machines, stop_first=stop_first, progress=output.progress, subscribers=[output])
+        lifecycle.start(
+            machines, stop_first=stop_first, progress=output.progress, subscribers=[output]
+        )
 
 
 def _stop(ctx: click.Context, names: tuple[str, ...], *, kill: bool) -> None:
-    from provision.cluster.commands.machine.lifecycle import stop
-
-    stop(find_machines(ctx, names), kill=kill, progress=progress)
+    lifecycle.stop(find_machines(ctx, names), kill=kill, progress=progress)

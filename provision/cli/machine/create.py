@@ -1,9 +1,7 @@
 """provision machine create: create one machine, with the options of docker-machine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -12,8 +10,12 @@ from provision.cli.operation import gated
 from provision.cli.output import steps
 from provision.cli.shape_options import CPUS, DISK, IMAGE_HELP, MEMORY
 from provision.errors import UsageError
-
-F = TypeVar("F", bound=Callable[..., Any])
+lazy from provision.cli.console import open_output
+lazy from provision.cli.other_project import admit_machine
+lazy from provision.cluster.commands.machine.create import MachineOptions
+lazy from provision.cluster.commands.machine.create import create as create_machine
+lazy from provision.cluster.commands.machine.engine_options import engine_variables
+lazy from provision.cluster.connections.machine_lookup import OWN_CLUSTER
 
 _CLOUDS = frozenset(
     {
@@ -75,7 +77,7 @@ def _refuse(ctx: click.Context, param: click.Parameter, value: Any) -> None:
         raise UsageError(f"{name} {_UNSUPPORTED[name]}")
 
 
-def _unsupported_options(function: F) -> F:
+def _unsupported_options[F: Callable[..., Any]](function: F) -> F:
     """Add docker-machine's unsupported options as hidden options that fail with an explanation."""
     for name in _UNSUPPORTED:
         function = click.option(
@@ -135,18 +137,13 @@ def create(ctx: click.Context, /, **options: Any) -> None:
       provision machine create web-1
       provision machine create --driver static --ip 192.0.2.10 db-1
     """
-    from provision.cli.console import open_output
-    from provision.cli.other_project import admit_machine
-    from provision.cluster.commands.machine.create import create
-    from provision.cluster.connections.machine_lookup import OWN_CLUSTER
-
     common = settings(ctx)
     cluster = common.named or OWN_CLUSTER
     admit_machine(common, cluster)
     with open_output(ctx) as output:
         # Other commands use the cluster of single machines only if it is named.
         output.with_cluster = Settings(named=cluster).with_cluster
-        machine = create(
+        machine = create_machine(
             settings(ctx).workspace,
             cluster,
             _machine_options(options),
@@ -163,8 +160,6 @@ def create(ctx: click.Context, /, **options: Any) -> None:
 
 
 def _machine_options(options: Mapping[str, Any]) -> Any:
-    from provision.cluster.commands.machine.create import MachineOptions
-    from provision.cluster.commands.machine.engine_options import engine_variables
 
     server = {
         option: str(options[key])

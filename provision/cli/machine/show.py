@@ -1,10 +1,7 @@
 """Describe machines: provision machine ls, ip, url, active, status, inspect and version."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 import click
 
@@ -19,10 +16,21 @@ from provision.cli.machine import (
 )
 from provision.cli.output import table
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from provision.cluster.commands.machine.view import Row
-    from provision.cluster.connections.machine_lookup import ClusterMachine
+lazy from provision import __version__
+lazy from provision.cluster.commands.machine.shell_env import engine_url
+lazy from provision.cluster.commands.machine.view import (
+    Row,
+    aligned,
+    filtered,
+    inspection,
+    is_active,
+    render,
+    rows,
+    state,
+)
+lazy from provision.cluster.connections.engines import get_over_tls
+lazy from provision.cluster.connections.machine_lookup import ClusterMachine, all_machines
+lazy from provision.machines.driver import ENGINE_PORT
 
 _COLUMNS = {
     "NAME": "Name",
@@ -66,8 +74,6 @@ def ls(
 
     Lists the machines of all clusters, unless you set --cluster.
     """
-    from provision.cluster.commands.machine.view import rows
-
     if as_json and (quiet or template is not None):
         raise UsageError(
             "--json cannot be combined with --quiet or --format", hint="use only one of them"
@@ -105,8 +111,6 @@ def _as_json(row: Row) -> dict[str, object]:
 
 
 def _matching_machines(ctx: click.Context, filters: Sequence[str]) -> list[ClusterMachine]:
-    from provision.cluster.commands.machine.view import filtered
-    from provision.cluster.connections.machine_lookup import all_machines
 
     common = settings(ctx)
     return filtered(
@@ -115,8 +119,6 @@ def _matching_machines(ctx: click.Context, filters: Sequence[str]) -> list[Clust
 
 
 def _print_with_template(rows: Sequence[Row], template: str) -> None:
-    from provision.cluster.commands.machine.view import aligned, render
-
     row_template = template.removeprefix("table ")
     lines = [render(row_template, row.fields()) for row in rows]
     if row_template != template:
@@ -140,8 +142,6 @@ def ip(ctx: click.Context, /, names: tuple[str, ...]) -> None:
       provision machine ip swarm-node-1
       curl "http://$(provision machine ip swarm-node-1):8080"
     """
-    from provision.machines.driver import ENGINE_PORT
-
     for machine in find_machines(ctx, names):
         click.echo(machine.endpoint.at(ENGINE_PORT)[0])
 
@@ -156,8 +156,6 @@ def url(ctx: click.Context, /, name: str | None, timeout: float | None) -> None:
 
     If this machine cannot reach the Engine's port, the URL is that of a background tunnel.
     """
-    from provision.cluster.commands.machine.shell_env import engine_url
-
     click.echo(engine_url(find_node(ctx, name)))
 
 
@@ -170,8 +168,6 @@ def active(ctx: click.Context, /, timeout: float | None) -> int:
 
     This depends on DOCKER_HOST and DOCKER_CONTEXT.
     """
-    from provision.cluster.commands.machine.view import is_active
-
     for machine in _matching_machines(ctx, ()):
         if is_active(machine):
             click.echo(machine.name)
@@ -186,8 +182,6 @@ def active(ctx: click.Context, /, timeout: float | None) -> int:
 @click.pass_context
 def status(ctx: click.Context, /, name: str | None) -> None:
     """Print the state of a machine: Running, Stopped, Error, or Not Found."""
-    from provision.cluster.commands.machine.view import state
-
     state_name, detail = state(find_machine(ctx, name))
     click.echo(state_name)
     if detail:
@@ -203,8 +197,6 @@ def status(ctx: click.Context, /, name: str | None) -> None:
 @click.pass_context
 def inspect(ctx: click.Context, /, name: str | None, template: str | None) -> None:
     """Print detailed information about a machine, as JSON or with a template."""
-    from provision.cluster.commands.machine.view import inspection, render
-
     document = inspection(find_machine(ctx, name))
     click.echo(render(template, document) if template else json.dumps(document, indent=4))
 
@@ -219,9 +211,6 @@ def version(ctx: click.Context, /, name: str | None) -> None:
     You can omit NAME if there is exactly one machine. Otherwise, omitting it prints the version of
     provision.
     """
-    from provision import __version__
-    from provision.cluster.connections.engines import get_over_tls
-
     try:
         machine = find_machine(ctx, name)
     except UsageError:

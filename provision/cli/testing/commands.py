@@ -1,7 +1,5 @@
 """Run `up`, `bootstrap` and `verify` for a test, with their usual output."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Give ansible-playbook the user's inventory, and keep it on the machines of a rehearsal."""
 
-from __future__ import annotations
-
 import json
 import os
 import stat

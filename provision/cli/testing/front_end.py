@@ -1,7 +1,5 @@
 """Turn the command line of `provision test` or `rehearse` into a trial, and run it."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -41,6 +39,9 @@ from provision.testing import checkout, discovery, stages
 from provision.testing.molecule import sequence
 from provision.testing.molecule.scenario import Scenario
 from provision.testing.tools import Observer
+lazy from provision.cluster.commands.throwaway import declare, end_lease, throwaway
+lazy from provision.cluster.project.workspace import workspace
+lazy from provision.machines.docker.guests import recorded
 
 
 def run_test(
@@ -214,8 +215,6 @@ def _declaration(
     has_scenario: bool,
 ) -> ProjectFile | None:
     """Return the declaration of a test's cluster, or None if the cluster keeps its own."""
-    from provision.cluster.commands.throwaway import declare
-
     if on is not None:
         project_servers.refuse_cluster_of_servers(given, on)
         exists = ClusterStore(given.workspace, on).read() is not None
@@ -263,8 +262,6 @@ def _last_lines(differences: Sequence[str], vault: Vault | None) -> Iterator[Non
 @contextmanager
 def _kept_cluster(common: Settings, project: ProjectFile | None) -> Iterator[Settings]:
     """Select a cluster that stays, even if it was the throwaway cluster of a killed test."""
-    from provision.cluster.commands.throwaway import end_lease
-
     if project:
         common.file = replace(project, name=common.named)
     end_lease(ClusterStore(common.workspace, common.cluster))
@@ -276,10 +273,6 @@ def _throwaway_cluster(
     given: Settings, project: ProjectFile, notes: list[str], *, keep_on_failure: bool
 ) -> Iterator[Settings]:
     """Select and declare a new cluster for the block. It may add to ``notes``."""
-    from provision.cluster.commands.throwaway import throwaway
-    from provision.cluster.project.workspace import workspace
-    from provision.machines.docker.guests import recorded
-
     if given.named:
         notes.append(f"the test does not use cluster {given.named}")
     with throwaway(workspace(), announce_removal) as cluster:

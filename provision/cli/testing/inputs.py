@@ -1,7 +1,5 @@
 """Check the command line of `provision test`."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Mapping, Sequence
@@ -23,6 +21,7 @@ from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.errors import UsageError
 from provision.machines.releases import release
 from provision.testing.checkout import is_role
+lazy from provision.cli import up
 
 _COLLECTION_PLAYBOOK = re.compile(r"\w+\.\w+\.(?!ya?ml$)\w+")
 
@@ -109,8 +108,6 @@ def _parse(command: click.Command, arguments: Sequence[str], common: Settings) -
 
 
 def _options_of_up() -> list[str]:
-    from provision.cli import up
-
     return [name for option in up.command.params for name in option.opts]
 
 

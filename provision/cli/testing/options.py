@@ -1,16 +1,12 @@
 """The options that `provision test` and `provision rehearse` share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
 from provision.cli.variables import extra_vars_option
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 _OPTIONS = (
     click.option("--plain", is_flag=True, help="Create nodes without Docker and Consul."),
@@ -65,7 +61,7 @@ _OPTIONS = (
 )
 
 
-def test_options(function: F) -> F:
+def test_options[F: Callable[..., Any]](function: F) -> F:
     """Add the options that ``run_test`` takes."""
     for option in reversed(_OPTIONS):
         function = option(function)

@@ -3,8 +3,6 @@
 A pipe can be read only once, so each child gets a new one with the same content.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

@@ -1,7 +1,5 @@
 """Find the real servers of a project, which `provision test` must not reach."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find what `provision rehearse` rehearses, and say it in the first line."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Play the playbook of `provision test` with provision's runner or with ansible-playbook."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json
@@ -33,6 +31,7 @@ from provision.resources import shipped_collection
 from provision.runner.events import Status
 from provision.testing.tools import Runner
 from provision.testing.verdict import PlaybookRun
+lazy from provision.cli.testing.confined_ansible import checking, playing
 
 ANSIBLE = "ansible-playbook"
 _CALLBACK = Path(__file__).with_name("ansible-callback")
@@ -101,8 +100,6 @@ class AnsibleRunner:
             output = stack.enter_context(tempfile.TemporaryFile("w+", errors="replace"))
             variables: Mapping[str, str] = {}
             if self.is_rehearsal:
-                from provision.cli.testing.confined_ansible import checking
-
                 variables = stack.enter_context(checking())
             words = ["--syntax-check", *arguments]
             code = self._run(words, variables, stdout=output, stderr=output)
@@ -120,8 +117,6 @@ class AnsibleRunner:
             )
             variables: Mapping[str, str] = {}
             if self.is_rehearsal:
-                from provision.cli.testing.confined_ansible import playing
-
                 arguments, variables = stack.enter_context(playing(self.common, arguments))
             code = self._run(
                 ["-v"] * self.common.verbosity + list(arguments),

@@ -1,7 +1,5 @@
 """Combine the options of `provision test` with a scenario."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

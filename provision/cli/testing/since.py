@@ -4,8 +4,6 @@ The revision and the new machines each get a process with the user's own command
 run changes its process for good: the environment, Ansible's plugins, and what it has decrypted.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -9,8 +9,6 @@ An image in which Debian's package has replaced the vendor's has a name of its o
 uses it only while the vendor's site cannot be reached.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """What the commands for a running cluster share on their way to the executor."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,7 +9,6 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls
 from provision.cluster.executor.execution import (
     Execution,
-    OperationType,
     execute,
     execute_as_guest,
     guest_operation,
@@ -32,7 +29,7 @@ class Target:
     output: CommandOutput
 
 
-def change_cluster(
+def change_cluster[OperationType: Operation](
     target: Target,
     kind: type[OperationType],
     steps: Callable[[Any], Sequence[Step[Any]]],

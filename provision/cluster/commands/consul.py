@@ -1,7 +1,5 @@
 """`provision consul restore`, `rotate` and `upgrade`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from provision.cluster.commands.change import Target, change_cluster

@@ -1,7 +1,5 @@
 """`provision down`: remove a cluster with everything that belongs to it."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`provision monitoring`: run Prometheus on one of the cluster's nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 `provision node replace` is in ``replace``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

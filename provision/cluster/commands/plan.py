@@ -1,7 +1,5 @@
 """`provision plan`: show what `up` and `bootstrap` would change. This changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`provision stop` and `provision start`: switch all machines of a cluster off and on."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

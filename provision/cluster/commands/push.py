@@ -1,7 +1,5 @@
 """`provision image push`: send images to nodes, or to the cluster's registry."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

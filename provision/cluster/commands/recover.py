@@ -1,7 +1,5 @@
 """`provision recover`: regain a quorum that is permanently lost."""
 
-from __future__ import annotations
-
 from provision.cluster.commands.change import Target, change_cluster
 from provision.cluster.consul import plans as consul_plans
 from provision.cluster.consul import recover as consul_recover

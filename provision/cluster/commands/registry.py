@@ -1,7 +1,5 @@
 """`provision image registry`: run a registry in the cluster."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Callable, Sequence

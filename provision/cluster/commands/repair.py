@@ -3,8 +3,6 @@
 A program that works is never touched, and no file is deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -26,6 +24,8 @@ from provision.terminal import clean
 from provision.verify.checks import deliberate, programs
 from provision.verify.checks.programs import Trouble
 from provision.waiting import attempts
+lazy from provision.cluster.swarm import fatal_update
+lazy from provision.cluster.swarm.renewal import renew
 
 _ELECTION_TIMEOUT = 30.0
 
@@ -49,16 +49,12 @@ def start_failed(operation: Operation, program: str, start: Collection[str] = ()
             break
         tried.update((trouble.node, cure) for trouble, cure in todo)
         if crashed := [trouble.node for trouble, cure in todo if cure == "correct"]:
-            from provision.cluster.swarm import fatal_update
-
             fatal_update.repair(operation, crashed)
             if not _troubles(operation, program):
                 restart.unlock_and_repair(operation)
             tried = {(node, "correct") for node in operation.view.managers}
             continue
         if expired := [trouble.node for trouble, cure in todo if cure == "renew"]:
-            from provision.cluster.swarm.renewal import renew
-
             for node in set(expired) - set(renew(operation, expired)):
                 todo = [(t, "rejoin" if t.node == node else cure) for t, cure in todo]
                 operation.progress(

@@ -1,7 +1,5 @@
 """Replace a node: create its machine again, with its name, role, labels and data."""
 
-from __future__ import annotations
-
 import dataclasses
 import secrets
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

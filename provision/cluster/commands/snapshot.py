@@ -1,7 +1,5 @@
 """`provision snapshot`: save all machines of a cluster with its state, and go back to them."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass

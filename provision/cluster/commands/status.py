@@ -1,7 +1,5 @@
 """`provision status`: show the state of each node, and run the checks of the cluster."""
 
-from __future__ import annotations
-
 import math
 import shlex
 from collections.abc import Collection, Iterable, Sequence

@@ -1,7 +1,5 @@
 """`provision swarm`: change its tokens, authority and key; upgrade, back up and restore it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path

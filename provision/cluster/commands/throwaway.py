@@ -1,7 +1,5 @@
 """Clusters that exist for one test or drill: their name, their declaration, and their removal."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import shlex

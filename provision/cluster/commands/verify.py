@@ -1,7 +1,5 @@
 """`provision verify`: check that a cluster works."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -10,7 +8,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision import workflow_commands
 from provision.access.agent_nodes import UnreachableNodes
@@ -28,11 +26,12 @@ from provision.machines.docker import guests
 from provision.machines.places import PLATFORMS_FILE
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
-
-if TYPE_CHECKING:
-    from provision.inventory import Inventory
-    from provision.verify.results import CheckResult
-    from provision.verify.run import Verdict
+lazy from provision.cluster.rehearsal.controller import guarded
+lazy from provision.inventory import Inventory, load_inventory
+lazy from provision.report.ci_reports import Problems
+lazy from provision.verify import run
+lazy from provision.verify.results import CheckResult, OwnFailure
+lazy from provision.verify.run import AREAS, Verdict
 
 
 def verify(
@@ -69,8 +68,6 @@ def verify(
     platforms = [] if builtin else list(guests.recorded(store))
 
     def run_suite(view: ClusterView | None, **options: Any) -> Verdict:
-        from provision.verify import run
-
         if view is None or platforms:
             view = view_with_platforms(store, view)
         verdict = run.verify(
@@ -112,8 +109,6 @@ def verify(
         plain_rows = []
     with ExitStack() as stack:
         if paths and cluster.declaration.inventory_machines:
-            from provision.cluster.rehearsal.controller import guarded
-
             stack.enter_context(guarded(cluster))
         sessions = stack.enter_context(SessionPool())
         view = machines.view(
@@ -191,8 +186,6 @@ def _swarm_faults(explanations: Explanations, nodes: Sequence[NodeStatus]) -> li
 
 
 def _builtin_areas(*, has_consul: bool) -> list[str]:
-    from provision.verify.run import AREAS
-
     return [area for area in AREAS if has_consul or area != "consul"]
 
 
@@ -208,8 +201,6 @@ def _inventory(
 
 
 def _inventory_of_platforms(store: ClusterStore, groups: Sequence[str]) -> Inventory:
-    from provision.inventory import load_inventory
-
     inventory = load_inventory([str(store.directory / PLATFORMS_FILE)])
     for group in groups:
         inventory.add_group(group, guests.recorded(store))
@@ -218,9 +209,6 @@ def _inventory_of_platforms(store: ClusterStore, groups: Sequence[str]) -> Inven
 
 def _annotate(results: Sequence[CheckResult]) -> None:
     """Print GitHub's annotations for the lines of users' tests that failed."""
-    from provision.report.ci_reports import Problems
-    from provision.verify.results import OwnFailure
-
     problems = Problems(root=os.environ.get("GITHUB_WORKSPACE") or ".")
     for result in results:
         if isinstance(result, OwnFailure):

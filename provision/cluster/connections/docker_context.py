@@ -1,7 +1,5 @@
 """Create and remove Docker contexts, for `docker --context` and `docker context use`."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

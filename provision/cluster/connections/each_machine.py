@@ -1,7 +1,5 @@
 """Work on several machines at the same time, and report their errors together."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping, Sequence
 

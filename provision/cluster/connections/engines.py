@@ -1,7 +1,5 @@
 """Connect from this machine to the nodes' Docker Engines, over TLS or through SSH."""
 
-from __future__ import annotations
-
 import http.client
 import shlex
 import socket

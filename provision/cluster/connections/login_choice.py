@@ -1,7 +1,5 @@
 """Change the user as whom provision logs in to the nodes that it has created."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -16,6 +14,7 @@ from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
 from provision.transport.session import Sessions
 from provision.transport.target import Become
+lazy from provision.cluster.inventories import server_logins
 
 _LOGINS = {"docker": ("root", "provision"), "vagrant": ("root", "vagrant", "provision")}
 """The users who have the cluster's key and may become root, by driver."""
@@ -149,8 +148,6 @@ def _choices(cluster: Cluster, name: str, more_users: Sequence[str]) -> list[str
     """Return the users to try. A rehearsal's own are the most likely ones after a hardening."""
     if not cluster.declaration.is_rehearsal:
         return list(_logins(cluster, name))
-    from provision.cluster.inventories import server_logins
-
     written = server_logins.of_machine(cluster.store, cluster.declaration, name)
     users = [*more_users, *(login.user for login in written), *_logins(cluster, name)]
 

@@ -1,7 +1,5 @@
 """Find single machines by name, in one cluster or in all of them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,6 +8,7 @@ from provision.cluster.cluster import Cluster
 from provision.errors import UsageError, did_you_mean
 from provision.machines.driver import Endpoint, Machine, MachineState
 from provision.machines.store import ClusterStore
+lazy from provision.cluster.inventories import description
 
 OWN_CLUSTER = "machines"
 """The cluster to which `machine create` adds machines without ``--cluster``."""
@@ -120,8 +119,6 @@ def _with_second_name(
     own = [machine for machine in machines if machine.cluster.name == cluster]
     if not own or not own[0].cluster.declaration.rehearsed_inventory:
         return []
-    from provision.cluster.inventories import description
-
     server = description.of_cluster(own[0].cluster.store, own[0].cluster.declaration).server_of(
         host
     )

@@ -1,17 +1,12 @@
 """Start further agents on nodes whose first one is busy, without logging in again."""
 
-from __future__ import annotations
-
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from provision.errors import Unreachable
 from provision.transport.pool import SessionPool
 from provision.transport.target import Become, Target
-
-if TYPE_CHECKING:
-    from provision.transport.one_shot import OneShotSession
-    from provision.transport.renewed_session import RenewedSession
+lazy from provision.transport.one_shot import OneShotSession
+lazy from provision.transport.renewed_session import RenewedSession
 
 
 class MoreAgents(SessionPool):

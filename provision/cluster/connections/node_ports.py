@@ -3,8 +3,6 @@
 It is the node's own address if that answers, and otherwise the end of a tunnel.
 """
 
-from __future__ import annotations
-
 import atexit
 import ipaddress
 import socket

@@ -3,8 +3,6 @@
 Servers are reached with the user's own SSH configuration, and created machines without it.
 """
 
-from __future__ import annotations
-
 import fcntl
 import io
 import os

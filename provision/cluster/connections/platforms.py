@@ -1,7 +1,5 @@
 """Reach the kept containers of a scenario, which have no sshd and may have no Python."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 import subprocess

@@ -1,7 +1,5 @@
 """Connect to machines with OpenSSH, and explain why a machine cannot be reached."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import socket

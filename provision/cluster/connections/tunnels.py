@@ -4,8 +4,6 @@ Each tunnel is one ssh process. provision controls it only through its control s
 signals a process ID that may have been reused. See "ControlMaster" in ssh_config(5).
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

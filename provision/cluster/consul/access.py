@@ -1,7 +1,5 @@
 """Give users and programs access to Consul: variables, tokens, commands and tunnels."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 https://developer.hashicorp.com/consul/api-docs/snapshot
 """
 
-from __future__ import annotations
-
 import io
 import shlex
 from collections.abc import Sequence

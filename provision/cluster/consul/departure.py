@@ -1,7 +1,5 @@
 """Remove a node from Consul: from raft, gossip and the catalog."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Decide which nodes `bootstrap swarm` can join to Consul without restarting a running agent."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

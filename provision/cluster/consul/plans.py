@@ -1,7 +1,5 @@
 """Plan the commands for Consul. Nothing here reaches a node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from provision.cluster.consul import rotate

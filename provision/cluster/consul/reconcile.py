@@ -5,8 +5,6 @@ clients' certificates. The catalog is corrected in place. A client gets a new ce
 starts; with the old one, it works only until its connection to a server ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 

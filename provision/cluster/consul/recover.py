@@ -3,8 +3,6 @@
 https://developer.hashicorp.com/consul/docs/manage/disaster-recovery
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

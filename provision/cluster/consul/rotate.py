@@ -3,8 +3,6 @@
 The old secrets stay valid until all nodes have the new ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum

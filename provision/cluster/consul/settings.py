@@ -1,7 +1,5 @@
 """Make the datacenter, data directory and gossip key of an adopted Consul the cluster's own."""
 
-from __future__ import annotations
-
 import json
 import re
 

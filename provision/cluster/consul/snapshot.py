@@ -4,8 +4,6 @@ A snapshot is a compressed tar file with ``meta.json``, ``state.bin`` and ``SHA2
 field for its origin, so this file reads the traces that every snapshot has.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """Upgrade Consul, one node after another: followers, the leader, then clients."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import zipfile

@@ -4,8 +4,6 @@ Requirements of Docker:
 https://docs.docker.com/engine/security/protect-access/
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Requirements:
 https://developer.hashicorp.com/consul/docs/secure/encryption/tls/mtls
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 `up` creates missing certificates, and replaces those that expire soon or no longer match.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -6,8 +6,6 @@ authority, and revoking access removes this authority from the file. Docker read
 it starts. The file contains spare authorities, so that granting access needs no restart.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 import shutil

@@ -1,7 +1,5 @@
 """Show the steps of a command, and get the consent to their effects."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
@@ -9,7 +7,7 @@ from typing import Any
 from provision.cluster.executor.caller import Caller, DryRunFinished
 from provision.cluster.model.changes import RESTART_NOTE, Effect, Verb
 from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.step import CheckableStep, Context, Step
+from provision.cluster.steps.step import CheckableStep, Step
 from provision.errors import UsageError
 from provision.terminal import clean
 
@@ -104,7 +102,7 @@ class Approval:
         self._consent.announce(new)
         known |= {replace(effect, details="") for effect in new}
 
-    def require_now(self, step: Step[Context], context: Context) -> None:
+    def require_now[Context](self, step: Step[Context], context: Context) -> None:
         """Raise UsageError if a step would now delete something that is not approved."""
         self.require(step, [effect for effect in step.look_again(context) if effect.destroys])
 
@@ -112,7 +110,7 @@ class Approval:
         return not self._consent.delete_volumes and any(effect.loses_data for effect in effects)
 
 
-def carry_out(steps: Sequence[Step[Context]], context: Context, consent: Consent) -> Any:
+def carry_out[Context](steps: Sequence[Step[Context]], context: Context, consent: Consent) -> Any:
     """Get the approval of steps whose caller has the locks, and return the last one's result."""
     approval = Approval(steps, consent)
     result = None

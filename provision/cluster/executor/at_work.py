@@ -1,7 +1,5 @@
 """Find the command that is changing a cluster, whose passing states need no repair."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import socket

@@ -4,8 +4,6 @@ The caller applies to a whole block, so a command cannot turn a dry run into a c
 to pass an argument on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

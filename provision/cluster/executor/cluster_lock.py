@@ -1,7 +1,5 @@
 """Decide when a command holds the lock of the whole cluster, and when it may run without it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Sequence
 from typing import Any

@@ -1,14 +1,12 @@
 """The executor, through which all commands change a cluster. Its rules follow from the steps."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import NoAnswer
@@ -35,8 +33,6 @@ from provision.notices import Notice
 from provision.report.command_output import CommandOutput
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
-
-OperationType = TypeVar("OperationType", bound=Operation)
 
 Planner = Callable[["Execution"], Sequence[Step[Any] | Phase]]
 """Observes a cluster and returns the steps. It changes nothing, and may be called repeatedly."""
@@ -225,7 +221,9 @@ class Execution:
             self._notes.add((machine, line))
             self._progress(machine, line)
 
-    def operation(self, kind: type[OperationType], *, complete: bool = False) -> OperationType:
+    def operation[OperationType: Operation](
+        self, kind: type[OperationType], *, complete: bool = False
+    ) -> OperationType:
         """Return full access to the nodes. Raises UsageError if they are not this workspace's.
 
         Parameters:
@@ -236,7 +234,9 @@ class Execution:
             self._require_owner(complete=complete)
         return operation
 
-    def operation_on(self, cluster: Cluster, kind: type[OperationType]) -> OperationType:
+    def operation_on[OperationType: Operation](
+        self, cluster: Cluster, kind: type[OperationType]
+    ) -> OperationType:
         """Return an operation with this command's sessions and output. It checks no owner."""
         return kind(
             cluster,

@@ -7,8 +7,6 @@ Without a quorum there is no lock. Nobody can deploy then, and the lock of the c
 keeps repairs apart.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import os

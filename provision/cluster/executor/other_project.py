@@ -1,7 +1,5 @@
 """Keep commands from harming a cluster that another project has created under the same name."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """List the work that interrupted commands have left, for the executor and for `status`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,18 +1,13 @@
 """Ask a registry about an image, and tell the reasons for a failure apart."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
-from typing import TYPE_CHECKING
 
 from provision.agent.docker.registries import DOCKER_HUB, full_name, registry_of, split_name
 from provision.agent.task import ModuleFailed
-
-if TYPE_CHECKING:
-    from provision.agent.docker.engine_api import Engine
+lazy from provision.agent.docker.engine_api import Engine
 
 REGISTRY_TIMEOUT = 20.0
 

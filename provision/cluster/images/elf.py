@@ -1,7 +1,5 @@
 """Read from a Linux program which CPU it is for, and whether it needs libraries. Source: elf(5)."""
 
-from __future__ import annotations
-
 import os
 import platform
 import struct

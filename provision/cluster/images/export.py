@@ -1,7 +1,5 @@
 """Copy images from a node, and make sure that they are whole."""
 
-from __future__ import annotations
-
 import io
 import shlex
 from collections.abc import Callable, Iterator, Mapping

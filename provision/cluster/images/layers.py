@@ -5,8 +5,6 @@ omit it. The containerd image store also loads such an archive, but can only sen
 has the very same files, which the Engine's API does not show. `ctr` on the node lists them.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 import shlex

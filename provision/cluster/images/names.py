@@ -1,7 +1,5 @@
 """Name each build of an image with a tag of its own, such as ``web:1-3f2a9c1b7d4e``."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable

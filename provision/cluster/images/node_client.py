@@ -4,8 +4,6 @@ The Engine's API alone is not enough: BuildKit asks its client for secrets, and 
 anonymous tokens of public registries.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import shlex

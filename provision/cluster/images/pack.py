@@ -4,8 +4,6 @@ The same files always result in the same image ID, so that nodes do not get the 
 Format: https://github.com/moby/moby/blob/master/image/spec/v1.2.md
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

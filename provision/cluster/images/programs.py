@@ -1,7 +1,5 @@
 """Add programs to images: from this machine, from Debian packages, or from Python wheels."""
 
-from __future__ import annotations
-
 import importlib.util
 import platform
 import re
@@ -10,6 +8,8 @@ import sys
 import zipfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+
+lazy import certifi
 
 from provision import processes
 from provision.cluster.images import elf
@@ -27,8 +27,6 @@ _OMITTED_FOLDERS = ("usr/share/doc", "usr/share/man", "usr/share/lintian", "usr/
 
 def trusted_certificates() -> Path:
     """Return this machine's certificate authorities, or Mozilla's if it keeps them elsewhere."""
-    import certifi
-
     return (CERTIFICATES if CERTIFICATES.is_file() else Path(certifi.where())).resolve()
 
 

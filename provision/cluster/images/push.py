@@ -1,7 +1,5 @@
 """Copy images to nodes. Each image is read once and sent to all nodes at the same time."""
 
-from __future__ import annotations
-
 import queue
 import threading
 import time

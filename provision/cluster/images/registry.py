@@ -1,7 +1,5 @@
 """Find the cluster's own registry, let nodes trust it, and publish images there."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Find images to push: in an archive, on this machine's Engine, or on a manager of the cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

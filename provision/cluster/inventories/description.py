@@ -3,8 +3,6 @@
 Nothing here contacts a server. ``ssh -G`` only reads the user's configuration.
 """
 
-from __future__ import annotations
-
 import getpass
 import re
 from collections import Counter
@@ -26,6 +24,7 @@ from provision.runner.options import RunOptions
 from provision.threads import ThreadPool
 from provision.transport import openssh
 from provision.transport.target import SSH_ALIASES, Target
+lazy from provision.templating.undefined import Undecryptable
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
 _RESERVED = ("all", "ungrouped", *resolver.LOCAL_NAMES, *names.ROLE_GROUPS)
@@ -180,8 +179,6 @@ def _is_controller(name: str, kind: str, target: Target) -> bool:
 
 def _connection_variables(host: Host, scope: Mapping[str, Any]) -> dict[str, Any]:
     """Return the variables that say how to connect, unless they need a play or its facts."""
-    from provision.templating.undefined import Undecryptable
-
     variables = {}
     wanted = resolver.NAMES - resolver.PASSWORDS - resolver.ONLY_FOR_PLAYS
     for name in sorted(wanted | _OTHER_SYSTEMS.keys()):

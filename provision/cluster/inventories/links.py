@@ -1,7 +1,5 @@
 """The settings that lead to a cluster's servers, which no test, copy or rehearsal may have."""
 
-from __future__ import annotations
-
 import re
 
 ADDRESS_VARIABLES = ("ansible_host", "ansible_ssh_host", "ansible_connection")

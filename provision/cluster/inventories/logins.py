@@ -1,7 +1,5 @@
 """Add passwords and the connection settings of inventories to the connections of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any
@@ -13,6 +11,8 @@ from provision.errors import ProvisionError
 from provision.machines.driver import SSH_PORT, Endpoint
 from provision.machines.store import ClusterStore
 from provision.transport.target import Become, Target
+lazy from provision.cluster.inventories import server_logins, source
+lazy from provision.inventory import Host, load_inventory
 
 _WITHOUT_PASSWORD = ("", "root", "provision", "vagrant")
 """The users of images and boxes, who need no password to become root."""
@@ -62,8 +62,6 @@ def become_in_rehearsal(
     """Return how a user becomes root on a machine of a rehearsal: as its inventory says."""
     if user in _WITHOUT_PASSWORD:
         return Become()
-    from provision.cluster.inventories import server_logins
-
     written = server_logins.of_machine(store, declaration, machine)
     for login in written:
         if login.user == user:
@@ -122,9 +120,6 @@ def _password(
 def _from_variables(
     store: ClusterStore, node: DeclaredNode, extra: Mapping[str, Any], names: Collection[str]
 ) -> str | None:
-    # Most clusters need none of these slow imports.
-    from provision.cluster.inventories import source
-    from provision.inventory import Host, load_inventory
 
     inventory = source.of_cluster(store, node.inventory) if node.inventory else load_inventory([])
     host = inventory.hosts.get(node.name) or Host(node.name)

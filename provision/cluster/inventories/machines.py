@@ -1,7 +1,5 @@
 """Turn the hosts of an inventory into machines that the cluster's driver creates."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

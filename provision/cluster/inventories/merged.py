@@ -1,7 +1,5 @@
 """Lay the groups and variables of the user's inventories under those of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any

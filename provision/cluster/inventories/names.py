@@ -1,7 +1,5 @@
 """The groups and variables of an inventory that have a meaning for a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 MANAGERS, WORKERS = "swarm_managers", "swarm_workers"

@@ -1,7 +1,5 @@
 """Lay a cluster's settings over the user's inventory, which keeps its hosts and its logins."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

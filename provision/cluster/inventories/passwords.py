@@ -6,19 +6,17 @@ One command opens a cluster in many places and threads, so they belong to the pr
         up(...)
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from provision.cluster.inventories.names import BECOME_PASSWORDS
+lazy from provision.inventory import Inventory
+lazy from provision.runner.options import RunOptions
 
 if TYPE_CHECKING:
-    from provision.inventory import Inventory
     from provision.inventory.vault import Vault
-    from provision.runner.options import RunOptions
 
 
 @dataclass(eq=False, repr=False)
@@ -57,8 +55,6 @@ class Passwords:
 
     def connection_defaults(self, inventory: str) -> RunOptions:
         """Return the defaults of connections, such as the user, without passwords."""
-        from provision.runner.options import RunOptions
-
         return RunOptions()
 
     def inventory_settings(self, inventory: str) -> dict[str, Any]:

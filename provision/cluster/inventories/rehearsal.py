@@ -3,8 +3,6 @@
 ``provision.runner.connections.confinement`` does the same for the connections of playbooks.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import lru_cache
@@ -15,6 +13,7 @@ from provision.errors import TemplateError
 from provision.inventory import Host, Inventory
 from provision.located import VaultText, is_trusted, trust
 from provision.runner.connections import resolver
+lazy from provision.templating.undefined import Undecryptable
 
 _ADDRESSES = (
     "ansible_host",
@@ -154,8 +153,6 @@ def _rendered(
     scope: Mapping[str, Any], wanted: Iterable[str], *, needs_vault: bool = False
 ) -> dict[str, Any]:
     """Return those of some variables that exist, and need no facts."""
-    from provision.templating.undefined import Undecryptable
-
     values = {}
     for name in wanted:
         try:

@@ -1,7 +1,5 @@
 """The variables that the shipped roles declare in their specifications."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 

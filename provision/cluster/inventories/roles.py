@@ -1,7 +1,5 @@
 """Turn the groups of an inventory into the roles of nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from provision.cluster.inventories import source

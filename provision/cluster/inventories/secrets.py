@@ -1,7 +1,5 @@
 """Find the variables whose rendered values come from a vault."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import cache
 from pathlib import Path

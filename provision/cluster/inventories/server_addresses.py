@@ -4,8 +4,6 @@ A variable can also hold the address of something else, such as a gateway or a d
 name tells them apart, so ``machine_addresses`` lets a project correct the result.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Read how playbooks log in to the servers of a rehearsal. Nothing here contacts a server."""
 
-from __future__ import annotations
-
 import getpass
 import threading
 from collections.abc import Mapping, Sequence

@@ -1,12 +1,10 @@
 """Read an inventory of the user, and render its variables before any facts are known."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from provision.cluster.inventories import passwords, vaults
@@ -17,10 +15,9 @@ from provision.inventory.vault import Vault
 from provision.located import location_of
 from provision.machines.store import ClusterStore
 from provision.paths import is_missing
-
-if TYPE_CHECKING:
-    from provision.agent.guard.password_store import PasswordStore
-    from provision.templating import Scope
+lazy from provision.agent.guard.password_store import PasswordStore
+lazy from provision.runner.variables.magic import HostVars, inventory_paths
+lazy from provision.templating import Scope, Templar
 
 _loaded: WeakKeyDictionary[ClusterStore, dict[str, Inventory]] = WeakKeyDictionary()
 _loading = threading.Lock()
@@ -107,10 +104,6 @@ def scope_of(
         facts: returns what else is known about a host, such as its address.
         password_store: replaces the stored passwords of real hosts.
     """
-    # Commands that only read do not need Jinja, which is slow to import.
-    from provision.runner.variables.magic import HostVars, inventory_paths
-    from provision.templating import Templar
-
     templar = Templar(vault=vault, password_store=password_store)
 
     def scope(host: Host) -> Scope:

@@ -1,7 +1,5 @@
 """Give a playbook in a rehearsal the user's inventory as it is written."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,16 +1,12 @@
 """Choose the vault for a cluster's inventory. Only a rehearsal can get substitutes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from provision.cluster.inventories import passwords
 from provision.errors import DataError
-
-if TYPE_CHECKING:
-    from provision.inventory.vault import Vault
-    from provision.machines.store import ClusterStore
+lazy from provision.inventory import substitutes
+lazy from provision.inventory.vault import Vault
+lazy from provision.machines.store import ClusterStore
 
 
 def of_cluster(store: ClusterStore, inventory: str) -> Vault | None:
@@ -22,8 +18,6 @@ def of_cluster(store: ClusterStore, inventory: str) -> Vault | None:
 
 def rehearsed_inventory(store: ClusterStore) -> str | None:
     """Return the path of the inventory that a cluster rehearses, or None if it is no rehearsal."""
-    from provision.machines.store import ClusterStore  # Most playbook runs need no cluster.
-
     try:  # A store remembers that it was read before it was locked.
         state = ClusterStore(store.root, store.name).read()
     except DataError:
@@ -40,8 +34,6 @@ def for_rehearsal(inventory: str, read: Callable[[], Vault | None] | None = None
     Parameters:
         read: returns the real vault. The default is that of the running command.
     """
-    from provision.inventory import substitutes
-
     given = passwords.current()
     if isinstance(given.vault, substitutes.Substitutes | substitutes.WithoutSubstitutes):
         return given.vault

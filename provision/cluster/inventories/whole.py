@@ -4,8 +4,6 @@ The cluster's inventory has only the nodes. A template that lists other hosts, s
 would drop them from the servers' files.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

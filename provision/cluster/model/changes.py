@@ -1,7 +1,5 @@
 """The lines of a plan: changes to nodes, and their effects on what users keep there."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """The model of a cluster: a list of nodes, and the settings that apply to all of them."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field

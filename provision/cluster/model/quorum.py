@@ -1,7 +1,5 @@
 """Check how many failures a raft group tolerates before and after a change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 

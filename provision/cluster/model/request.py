@@ -1,7 +1,5 @@
 """The changes to a cluster that options and provision.yaml request, and how they apply."""
 
-from __future__ import annotations
-
 import dataclasses
 import itertools
 import os

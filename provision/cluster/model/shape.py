@@ -3,8 +3,6 @@
 provision itself works with a ``Declaration``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

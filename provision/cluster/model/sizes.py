@@ -3,8 +3,6 @@
 All units are powers of 1024, as in Docker's ``--memory``: 2G, 2GB, 2GiB and 2048m are the same.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from fractions import Fraction

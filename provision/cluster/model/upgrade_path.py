@@ -4,8 +4,6 @@ HashiCorp supports upgrades that skip at most one release, and 1.8 and 1.9 must 
 https://developer.hashicorp.com/consul/docs/upgrade/instructions
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

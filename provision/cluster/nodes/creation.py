@@ -1,7 +1,5 @@
 """Create a cluster's machines, and save each one as soon as it exists."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 from contextlib import suppress

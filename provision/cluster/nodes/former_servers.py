@@ -1,7 +1,5 @@
 """Give adopted servers back when their cluster is removed. What was there before stays."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

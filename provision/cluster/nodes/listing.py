@@ -1,7 +1,5 @@
 """List nodes with their state in the swarm and in Consul, for `node ls` and for reports."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress

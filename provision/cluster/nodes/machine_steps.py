@@ -1,7 +1,5 @@
 """The steps that stop, start, destroy and forget machines."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 

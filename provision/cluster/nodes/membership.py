@@ -1,7 +1,5 @@
 """Observe the cluster for the changes of membership that `node` and `up` share."""
 
-from __future__ import annotations
-
 from provision.cluster.inventories.roles import refuse_demotion, refuse_promotion, refuse_succession
 from provision.cluster.nodes.observe import observe
 from provision.cluster.nodes.planning import MembershipRequest

@@ -1,7 +1,5 @@
 """Read what the planners need to know about nodes. This changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Plan changes of nodes and machines. These functions reach no node, and raise all refusals."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ it opens nothing. The nodes store the settings with the rules, which therefore o
 import and a reclaim.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 Containers and stopped machines change in place. Running VMs restart, one at a time.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace

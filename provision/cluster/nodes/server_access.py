@@ -1,7 +1,5 @@
 """End the access that a cluster has opened on a server: granted SSH keys, and Docker's port."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What the planners know about a cluster's nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 

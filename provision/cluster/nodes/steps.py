@@ -1,7 +1,5 @@
 """The steps that change a node's place in the swarm and in Consul."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Observe the nodes for `provision node upgrade`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 

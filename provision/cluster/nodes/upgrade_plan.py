@@ -1,7 +1,5 @@
 """Plan `provision node upgrade`: update the operating system on one node at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 

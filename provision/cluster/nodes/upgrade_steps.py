@@ -1,7 +1,5 @@
 """The work of `provision node upgrade` on a node that is out of service."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

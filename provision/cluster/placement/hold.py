@@ -6,8 +6,6 @@ specification that `docker service rollback` returns to, and resume an update th
 Each change of an availability sets a label in the same request, so that it can always be undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 

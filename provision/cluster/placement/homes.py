@@ -1,7 +1,5 @@
 """Record the homes of data in the swarm. ``provision.access.homes`` reads them."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

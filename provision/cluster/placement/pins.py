@@ -6,8 +6,6 @@ the tasks that meet new constraints (``IsTaskDirty`` in manager/orchestrator/tas
 the service records them, so that any later command can remove them.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress

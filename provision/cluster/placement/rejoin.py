@@ -1,7 +1,5 @@
 """Give nodes that join the swarm again their labels, and the homes whose data they have."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -3,8 +3,6 @@
 A journal is written first, so that ``resume`` also works after an interruption.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial

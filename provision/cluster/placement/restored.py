@@ -1,7 +1,5 @@
 """Send the tasks of a restored or recovered swarm to the nodes that have their data."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ other service with data, while its node is off or outside the swarm. While only 
 the other nodes pause instead, which leaves the service's version for a rollback alone.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections import Counter

@@ -1,7 +1,5 @@
 """Change the services and nodes of a swarm."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

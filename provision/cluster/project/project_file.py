@@ -1,7 +1,5 @@
 """Read ``provision.yaml``, which declares a cluster and belongs in version control."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -7,7 +7,6 @@ in it begins another one. Without any of these, it is a folder with its subfolde
 
 # Unlike pathlib, os.path raises no error for a folder that the user cannot read.
 # ruff: noqa: PTH110, PTH111, PTH112
-from __future__ import annotations
 
 import os
 import re

@@ -5,8 +5,6 @@ links, such as `scp -r` and the module `copy`, would take the cluster's keys alo
 The links are a convenience, so no command fails if it cannot create or remove one.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Find a project's copies of the shipped roles, which commands run instead of the originals."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from pathlib import Path

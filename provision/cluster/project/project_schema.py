@@ -4,8 +4,6 @@ YAML turns ``1.20`` into 1.2, ``01024`` into 532 and ``no`` into false, so each 
 as YAML and as text.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import re

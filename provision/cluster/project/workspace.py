@@ -5,8 +5,6 @@ own clusters in a folder ``.provision``. One that only has links to clusters doe
 ``project_links``.
 """
 
-from __future__ import annotations
-
 import grp
 import hashlib
 import os

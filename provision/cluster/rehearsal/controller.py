@@ -1,7 +1,5 @@
 """Keep the controller from the servers while a user's playbook or tests run on test machines."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

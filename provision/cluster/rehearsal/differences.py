@@ -1,7 +1,5 @@
 """Name what a rehearsal leaves out or only simulates, and the failures that this causes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

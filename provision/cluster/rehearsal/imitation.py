@@ -1,7 +1,5 @@
 """Play playbooks/rehearsal/imitation.yml on the machines of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

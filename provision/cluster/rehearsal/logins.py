@@ -3,8 +3,6 @@
 ``logins_watch`` looks after them while a playbook runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Find the logins of plays before they run. The runner reports the mistakes in their files."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Call the program playbooks/rehearsal/files/logins.py on the machines."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A session of root stays open on each machine, like the second terminal of an adm
 changes sshd. It tells where sshd listens afterwards, and why it refuses a login.
 """
 
-from __future__ import annotations
-
 import getpass
 import os
 from collections.abc import Callable, Iterator, Sequence

@@ -4,8 +4,6 @@ The programs in playbooks/rehearsal/files/network/ apply it, and add what only a
 knows, such as its name servers and mirrors.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Decide which names and addresses lead to which machine. These functions change nothing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from ipaddress import ip_address, ip_interface

@@ -1,7 +1,5 @@
 """What stays open to the machines of a rehearsal: proxies, mirrors and ``machine_allowed``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

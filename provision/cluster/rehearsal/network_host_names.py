@@ -1,7 +1,5 @@
 """Follow the host names that a playbook has given to the machines of a rehearsal."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress

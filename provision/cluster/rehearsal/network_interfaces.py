@@ -1,7 +1,5 @@
 """Find the network interfaces that a project expects on its servers, such as enp0s8."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

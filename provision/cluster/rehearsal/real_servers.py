@@ -3,8 +3,6 @@
 They get the closed networks of a rehearsal, but keep their own addresses and logins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 The program that simulates it is in playbooks/rehearsal/files/simulation/.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,18 +1,15 @@
 """Give a project's tests the hosts, groups and variables that a playbook has in a rehearsal."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision.access.nodes import Answer, HttpRequest, HttpResponse, Nodes
 from provision.access.view import ClusterView
 from provision.cluster.cluster import Cluster
-
-if TYPE_CHECKING:
-    from provision.inventory import Inventory
+lazy from provision.cluster.inventories import description, passwords, source, unchanged, vaults
+lazy from provision.inventory import Inventory, load_inventory
 
 
 def view(cluster: Cluster, machines: ClusterView) -> ClusterView | None:
@@ -26,8 +23,6 @@ def view(cluster: Cluster, machines: ClusterView) -> ClusterView | None:
     """
     if not cluster.declaration.rehearsed_inventory:
         return None
-    from provision.cluster.inventories import description
-
     servers = description.of_cluster(cluster.store, cluster.declaration).imitated
     machine_of = {host: server.name for server in servers for host in server.hosts}
     nodes = {node.name: node for node in machines.nodes}
@@ -40,8 +35,6 @@ def inventory(cluster: Cluster) -> Inventory:
     declaration = cluster.declaration
     if not (path := declaration.rehearsed_inventory):
         return cluster.inventory()
-    from provision.cluster.inventories import passwords, source, unchanged, vaults
-    from provision.inventory import load_inventory
 
     vault, settings = vaults.of_cluster(cluster.store, path), passwords.current().inventory_settings
     with source.without_excerpts():  # Others share the result of ``source.read``.

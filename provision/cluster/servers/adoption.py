@@ -1,7 +1,5 @@
 """Find the servers that a cluster is about to adopt, and refuse those that it has already."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Read the existing servers that users pass to `provision up`."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 import socket
@@ -32,6 +30,8 @@ from provision.machines.ssh_files import known_hosts_text
 from provision.machines.ssh_login import TIMEOUT, UserSsh, is_installed
 from provision.machines.store import ClusterStore
 from provision.threads import ThreadPool
+lazy from provision.transport.raw import run_raw
+lazy from provision.transport.ssh import SshConnection
 
 _NAMED = re.compile(r"(\w[\w.-]*)=(.+)")
 _WORD = re.compile(r"[A-Za-z_][\w-]*")
@@ -260,9 +260,6 @@ def _run_with_password(
     ssh: UserSsh, key: str, password: str, command: str
 ) -> subprocess.CompletedProcess[str]:
     """Run a command with Paramiko, because ssh takes passwords only from a terminal."""
-    from provision.transport.raw import run_raw
-    from provision.transport.ssh import SshConnection
-
     endpoint = dataclasses.replace(ssh.endpoint(), host_keys=(key,))
     with tempfile.TemporaryDirectory(prefix="provision-") as folder:
         pinned = Path(folder, "known_hosts")

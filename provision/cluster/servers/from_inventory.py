@@ -1,7 +1,5 @@
 """Read existing servers from an inventory, with the connections that `provision play` would use."""
 
-from __future__ import annotations
-
 import math
 import os
 import shlex

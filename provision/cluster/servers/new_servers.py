@@ -1,7 +1,5 @@
 """Tell the user which servers a command adopts, and hold the command to what it has shown."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Check that an existing server can become a node."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """The kinds of step that most commands share: run a playbook, and wait for a healthy cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal

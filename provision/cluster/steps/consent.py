@@ -1,7 +1,5 @@
 """Ask before a command stops, moves or deletes something."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

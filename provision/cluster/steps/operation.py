@@ -1,7 +1,5 @@
 """The base of commands that work on a running cluster: checks, playbooks and modules on nodes."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext

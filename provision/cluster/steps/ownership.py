@@ -4,8 +4,6 @@
 because repairs must work without it. It gets its mark from the next command that reaches it.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import getpass
 import socket

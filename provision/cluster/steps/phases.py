@@ -1,7 +1,5 @@
 """Show steps under the title of a phase, which has its own progress, duration and result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass

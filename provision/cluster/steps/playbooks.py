@@ -1,7 +1,5 @@
 """Run the shipped playbooks on a cluster."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -34,6 +32,7 @@ from provision.runner.run import run
 from provision.terminal import clean
 from provision.transport.payload import payload
 from provision.transport.session import Sessions
+lazy from provision.transport import ssh
 
 TASK_TIMEOUT = 3600.0
 """Timeout per task in seconds, so that one stuck node does not block the others forever."""
@@ -140,8 +139,6 @@ def run_playbooks(
 
 def read_ahead(name: str) -> None:
     """Fill the caches that the first logins and a playbook need, while new machines boot."""
-    from provision.transport import ssh
-
     ssh.load()
     payload().zipped()
     load_playbook(resource("playbooks", f"{name}.yml"), catalog())

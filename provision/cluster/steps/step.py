@@ -1,12 +1,10 @@
 """The steps of a command. The same objects are planned, shown, approved and run."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from provision.cluster.model.changes import Effect
 
@@ -24,12 +22,11 @@ class Reach(Enum):
     """Anything on the nodes. Each one that answers has to belong to this workspace."""
 
 
-Context = TypeVar("Context")
 """What a step runs on. In ``cluster/`` it is always an ``Operation``."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Step(ABC, Generic[Context]):
+class Step[Context](ABC):
     """One thing that a command does. It can run again after an interruption.
 
     A planner returns steps, and the executor derives its rules from their effects and properties.
@@ -104,7 +101,7 @@ class Step(ABC, Generic[Context]):
         return False
 
 
-class CheckableStep(Step[Context]):
+class CheckableStep[Context](Step[Context]):
     """A step that finds out itself what it changes. A dry run shows that, not its description."""
 
     @abstractmethod
@@ -113,7 +110,7 @@ class CheckableStep(Step[Context]):
 
 
 @dataclass(frozen=True)
-class Wrapper(Step[Context]):
+class Wrapper[Context](Step[Context]):
     """A step whose ``run`` does something around another step, and that keeps its safeguards.
 
     Its own effects and notes come before those of the other step.
@@ -158,6 +155,8 @@ class Wrapper(Step[Context]):
         return self.inner.restarts_docker
 
 
-def with_approval(steps: Iterable[Step[Context]], question: str = "") -> list[Step[Context]]:
+def with_approval[Context](
+    steps: Iterable[Step[Context]], question: str = ""
+) -> list[Step[Context]]:
     """Return steps that run only after the answer to a question, or with --yes."""
     return [replace(step, question=question) for step in steps]

@@ -3,8 +3,6 @@
 Swarm and Consul store a node's address when it joins, so the address is final from then on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 

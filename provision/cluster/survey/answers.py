@@ -1,7 +1,5 @@
 """Turn the answers of nodes into a survey."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ The role's ``files/node/adoption.py`` describes a node's answer, and finds the o
 node. This file compares the nodes with each other and with the cluster's settings.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

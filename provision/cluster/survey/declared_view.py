@@ -1,7 +1,5 @@
 """Give checks what the cluster's settings say about its nodes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

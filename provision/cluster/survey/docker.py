@@ -4,8 +4,6 @@ The role docker decides what it would merge and what conflicts. This file runs t
 before anything changes, also on servers that are in no inventory yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 
@@ -19,6 +17,7 @@ from provision.errors import ProvisionError, UsageError
 from provision.located import load_yaml
 from provision.resources import resource
 from provision.terminal import clean
+lazy from provision.templating.templar import Templar
 
 _CERTIFICATES = tuple(f"/etc/docker/tls/{name}.pem" for name in ("ca", "cert", "key"))
 _COPY = "/etc/docker/daemon.json.before-provision"
@@ -26,8 +25,6 @@ _COPY = "/etc/docker/daemon.json.before-provision"
 
 def request(cluster: Cluster, node: str) -> dict[str, Any]:
     """Return the program and the input with which the role compares a node's configuration."""
-    from provision.templating.templar import Templar  # Commands that only read do not need Jinja.
-
     copies = copies_for(cluster.store, cluster.project.folder)
     role = copies.get("docker") or resource("playbooks", "roles", "docker")
     variables = {

@@ -1,7 +1,5 @@
 """Name the volumes, containers and services that are affected if nodes drain, stop or go."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from posixpath import normpath

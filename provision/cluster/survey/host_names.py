@@ -5,8 +5,6 @@ uses the host name instead. The declaration records it where the two differ, so 
 to be renamed. ``provision.access.swarm.name_of_host`` translates it back.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

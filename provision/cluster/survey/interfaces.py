@@ -1,7 +1,5 @@
 """The addresses of servers, and the choice of those that carry the cluster's traffic."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

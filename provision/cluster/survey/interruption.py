@@ -1,7 +1,5 @@
 """Name the containers that stop if nothing can move or protect them first."""
 
-from __future__ import annotations
-
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.survey.model import Container, Survey
 

@@ -1,7 +1,5 @@
 """Ask one node for the leader that it follows. The result is None without a leader or an answer."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from provision import hostport

@@ -1,7 +1,5 @@
 """Explain refused logins that `up` cannot repair."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 

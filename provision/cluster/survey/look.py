@@ -1,7 +1,5 @@
 """Survey the nodes of a cluster, with one request per node."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager

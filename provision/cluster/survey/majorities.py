@@ -1,7 +1,5 @@
 """Decide whether a cluster has lost the majority of its managers or servers for good."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from provision import grouping

@@ -1,7 +1,5 @@
 """What exists on the nodes of a cluster. All names come from nodes, so they are untrusted text."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

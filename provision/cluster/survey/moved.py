@@ -1,7 +1,5 @@
 """Recognize a node that cannot be reached because it has got another address."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

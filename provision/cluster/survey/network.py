@@ -1,7 +1,5 @@
 """Judge whether Docker can work with the addresses of the nodes, and what these expose."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_network

@@ -1,7 +1,5 @@
 """Test the network before nodes form or join a cluster, and choose the MTU of overlay networks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from contextlib import suppress

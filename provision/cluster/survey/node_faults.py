@@ -1,7 +1,5 @@
 """Describe the state of a node, and the faults that explain the findings of checks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Read the state of each machine, Docker Engine and Consul agent, for `status` and `verify`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

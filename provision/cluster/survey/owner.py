@@ -4,8 +4,6 @@ Each node has a mark with its cluster's identity. Nodes of earlier releases have
 recognized by the authority that issued their Engine's certificate.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re
@@ -13,6 +11,8 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
+
+lazy from cryptography import x509
 
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
@@ -23,6 +23,8 @@ from provision.machines.driver import ClusterSpec
 from provision.machines.state import check_types
 from provision.machines.store import REGAIN_HINT, ClusterStore
 from provision.terminal import clean
+lazy from provision.cluster.credentials.certificates import Pair
+lazy from provision.cluster.credentials.docker_tls import TlsFiles
 
 PARTS = ("swarm", "consul")
 
@@ -133,8 +135,6 @@ def certified_cluster(node: NodeSurvey) -> str:
     """Return the name of the cluster that issued the Engine's certificate, or ""."""
     if not node.owner.get("certificate"):
         return ""
-    from cryptography import x509  # Marked nodes do not need this slow import.
-
     with suppress(ValueError, IndexError):
         issuer = x509.load_pem_x509_certificate(str(node.owner["certificate"]).encode()).issuer
         name = issuer.get_attributes_for_oid(x509.NameOID.COMMON_NAME)[0].value
@@ -150,8 +150,6 @@ def is_own(cluster: Cluster, node: NodeSurvey) -> bool:
         return False
     if mark.identity and mark.identity == cluster.store.read_identity():
         return True
-    from provision.cluster.credentials.certificates import Pair
-    from provision.cluster.credentials.docker_tls import TlsFiles
 
     files = TlsFiles.of(cluster.store)
     authority = files.certificate(files.authority)

@@ -1,7 +1,5 @@
 """Warn about features that the kernels of a cluster's nodes lack."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ a single replica is to stop its container. An additional replica or a forced upd
 the specification that `docker service rollback` returns to.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from provision.cluster.survey.tasks import Task

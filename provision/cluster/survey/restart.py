@@ -3,8 +3,6 @@
 `plan` shows these decisions, and ``provision.cluster.swarm.restart`` carries them out.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Find out which Consul and Docker a node has installed, and where they came from."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Adopt a swarm that servers bring with them, or refuse it before anything changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any

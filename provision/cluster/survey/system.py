@@ -4,8 +4,6 @@ Only conditions that would stop the installation half way are refused. Services 
 disabled or failed are left to the roles, which start them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The swarm's tasks and nodes, as far as they decide where a task can run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

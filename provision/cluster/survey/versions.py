@@ -4,8 +4,6 @@ The record is a file of inventory variables, which the roles read. It is renewed
 before and after each installation, so a cluster without a record gets one that matches its nodes.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ The node's record and the labels in the swarm contain everything that is needed,
 command can finish a restart that was interrupted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

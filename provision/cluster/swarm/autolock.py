@@ -5,8 +5,6 @@ With autolock, a manager needs the key after a restart.
 https://docs.docker.com/engine/swarm/swarm_manager_locking/
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Iterator, Sequence

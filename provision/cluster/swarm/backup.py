@@ -6,8 +6,6 @@ Docker's directory ``swarm``.
 https://docs.docker.com/engine/swarm/admin_guide/#back-up-the-swarm
 """
 
-from __future__ import annotations
-
 import dataclasses
 import gzip
 import io
@@ -21,7 +19,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import count, islice
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, Any
 
 from provision.access.swarm import Member, members
 from provision.access.view import NoAnswer, Node
@@ -41,11 +39,8 @@ from provision.cluster.swarm.state import (
     read_membership,
 )
 from provision.errors import MachineError, UsageError
-from provision.inventory.vault import is_encrypted
+from provision.inventory.vault import Vault, is_encrypted
 from provision.whole_file import replacing
-
-if TYPE_CHECKING:
-    from provision.inventory.vault import Vault
 
 
 @dataclass(frozen=True, slots=True)
@@ -308,8 +303,6 @@ def read_backup(file: Path, vault: Vault | None = None) -> bytes:
         raise UsageError(f"cannot read {file}: {error.strerror}") from error
     if not is_encrypted(content):
         return content
-    from provision.inventory.vault import Vault
-
     return (vault or Vault({})).decrypt_bytes(content)
 
 

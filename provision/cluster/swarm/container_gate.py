@@ -1,7 +1,5 @@
 """Keep a node out of service until containers work there as well as before its restart."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 

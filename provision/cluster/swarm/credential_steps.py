@@ -1,7 +1,5 @@
 """Observations and steps of the commands for the swarm's tokens, authority and unlock key."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Read and rotate the swarm's join tokens and its certificate authority."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Remove a node from the swarm: demote it, let it leave, and delete its entry."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from provision.access.swarm import Member, answering_manager, members, swarm_of

@@ -1,7 +1,5 @@
 """Change the availability of nodes, and wait for the tasks that leave them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 

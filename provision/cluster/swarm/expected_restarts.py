@@ -1,7 +1,5 @@
 """Predict which Engines the role docker restarts, for commands that change its settings."""
 
-from __future__ import annotations
-
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.restart_steps import effects_of

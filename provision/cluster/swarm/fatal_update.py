@@ -4,8 +4,6 @@
 accept another update, so the service is corrected in the managers' logs.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import shlex

@@ -1,7 +1,5 @@
 """Install and configure Docker with a playbook, and restart the Engines that this outdates."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 

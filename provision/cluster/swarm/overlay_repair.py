@@ -1,7 +1,5 @@
 """Repair what Docker leaves broken after nodes have joined, left or restarted."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from provision.access import snapshot

@@ -1,7 +1,5 @@
 """Plan the commands for the swarm's key, backups and upgrades. Nothing here reaches a node."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Formats: api/types.proto (MaybeEncryptedRecord) and manager/deks.go in
 https://github.com/moby/swarmkit, and the packages wal and snap of https://github.com/etcd-io/etcd
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@
 https://docs.docker.com/engine/swarm/admin_guide/#recover-from-losing-the-quorum
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Plan `recover swarm`, `recover manager` and `swarm restore`. Nothing here reaches a node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 

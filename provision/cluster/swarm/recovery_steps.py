@@ -1,7 +1,5 @@
 """The steps that recover a swarm from the state of one manager. A restore shares some of them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

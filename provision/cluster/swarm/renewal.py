@@ -4,8 +4,6 @@ Docker's own way, ``force-new-cluster``, discards every other member and fails w
 all nodes keep their IDs, labels and tasks. The authority's key stays in this process's memory.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import zlib

@@ -4,8 +4,6 @@ Tasks without local data move to other nodes first. The others wait for their no
 the nodes that could take them, and ``after_restart`` restores everything afterward.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict

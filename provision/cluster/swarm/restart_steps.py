@@ -3,8 +3,6 @@
 Their field ``expected`` takes the result of ``effects_of``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

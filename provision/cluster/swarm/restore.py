@@ -3,8 +3,6 @@
 https://docs.docker.com/engine/swarm/admin_guide/#restore-from-a-backup
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 

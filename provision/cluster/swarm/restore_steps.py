@@ -1,7 +1,5 @@
 """The steps that only a restore of the swarm has. It shares the others with ``recover``."""
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Collection, Sequence

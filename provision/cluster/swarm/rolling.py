@@ -1,7 +1,5 @@
 """Plan work on one node after another: the order, the quorums, and the waits in between."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Give a node that is back some replicas of the services that have gathered on another one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 

@@ -4,13 +4,14 @@ The API of an Engine returns the swarm's ID only on managers, but every node's c
 https://docs.docker.com/engine/swarm/how-swarm-mode-works/pki/
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from typing import IO
+
+lazy from cryptography.x509 import load_pem_x509_certificates
+lazy from cryptography.x509.oid import NameOID
 
 from provision.access.units import UNITS
 from provision.access.view import Node
@@ -79,9 +80,6 @@ class Membership:
 
 def parse_identity(pem: bytes) -> Identity:
     """Parse a node's certificate. Raises MachineError if it is not a certificate."""
-    from cryptography.x509 import load_pem_x509_certificates
-    from cryptography.x509.oid import NameOID
-
     try:
         certificate = load_pem_x509_certificates(pem)[0]
     except ValueError as error:

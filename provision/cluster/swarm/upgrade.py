@@ -7,8 +7,6 @@ A node has a label in the swarm during its upgrade. After an interruption, the n
 with this node, even from another machine. Nodes that somebody else has drained have no such label.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Account for the images that services run, and for those that a rollback needs."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from provision.access.homes import setting

@@ -1,7 +1,5 @@
 """Find the data that a backup should have, but that no node offers."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ docs/reference/backup-rules.md lists the results. In each ``_decide`` function, 
 rule that applies wins.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

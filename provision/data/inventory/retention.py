@@ -10,8 +10,6 @@
 not run after a backup in which anything is missing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 

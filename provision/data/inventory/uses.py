@@ -1,7 +1,5 @@
 """Find the services and plain containers that mount each volume and path of a node."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Plan `cluster backup`."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """Give services another home: with their data, with a copy that a node has, or with none."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

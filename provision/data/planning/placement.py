@@ -1,7 +1,5 @@
 """What moves and restores share: the services around some data, and the choice of their node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

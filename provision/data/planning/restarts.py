@@ -1,7 +1,5 @@
 """Stop and start the services and containers that use some data, while its files are replaced."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

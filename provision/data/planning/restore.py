@@ -1,7 +1,5 @@
 """Restore the data of one service, or one volume or folder, in a running cluster."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The step that deletes old backups. ``inventory/retention.py`` decides which ones."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 

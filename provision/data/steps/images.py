@@ -4,8 +4,6 @@ Only a pull gives an image its registry's digest. A saved one therefore gets a t
 its services use if they cannot pull it.
 """
 
-from __future__ import annotations
-
 import copy
 from dataclasses import dataclass, field
 from functools import partial

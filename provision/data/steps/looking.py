@@ -1,7 +1,5 @@
 """Look at the tasks once more after a move or a restore."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

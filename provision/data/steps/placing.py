@@ -4,8 +4,6 @@ From ``Stop`` to ``Start``, the journal lets the next command start the services
 their old homes until ``SetHomes`` has recorded the new ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from functools import partial

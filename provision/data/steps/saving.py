@@ -1,7 +1,5 @@
 """The steps of a backup. If a node fails in one, the others still run."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

@@ -1,7 +1,5 @@
 """Wait until services run with the data that was put in place."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

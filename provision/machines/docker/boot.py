@@ -1,11 +1,10 @@
 """Wait until a container node has booted and answers SSH."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+
+lazy from docker.models.containers import Container
 
 from provision.errors import MachineError
 from provision.machines.docker.engine import Engine, docker_errors
@@ -13,9 +12,6 @@ from provision.machines.docker.labels import machine_name
 from provision.machines.driver import LOGINS_PROGRAM, SSH_PORT, Endpoint
 from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
 from provision.waiting import attempts
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
 
 # In seconds. Booting takes 5 s on an idle machine, and much longer with many nodes on a slow one.
 BOOT_TIMEOUT = 300

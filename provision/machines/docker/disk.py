@@ -1,17 +1,14 @@
 """Read the files of a container node without starting it."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING
+
+lazy from docker.errors import NotFound
+lazy from docker.models.containers import Container
 
 from provision.errors import MachineError
 from provision.machines.docker.engine import docker_errors
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
 
 MAX_BYTES = 64 * 1024 * 1024
 """The size of the largest folder that can be listed. The Engine sends it with all its files."""
@@ -36,8 +33,6 @@ class ContainerDisk:
 
     def _archive(self, path: str) -> tarfile.TarFile:
         """Return an archive of a file or folder. It is empty if the path does not exist."""
-        from docker.errors import NotFound
-
         content = io.BytesIO()
         try:
             with docker_errors(f"read {path}"):

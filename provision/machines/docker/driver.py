@@ -1,12 +1,13 @@
 """Run machines as system containers with systemd, sshd and their own Docker Engine."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, TypeVar
+
+lazy from docker.errors import APIError, NotFound
+lazy from docker.models.containers import Container
+lazy from docker.models.networks import Network
 
 from provision.errors import MachineError, UsageError, did_you_mean
 from provision.machines import host_limits, subnets
@@ -33,10 +34,6 @@ from provision.machines.releases import is_codename
 from provision.notices import Notice
 from provision.waiting import attempts
 
-if TYPE_CHECKING:
-    from docker.models.containers import Container
-    from docker.models.networks import Network
-
 OPTIONS: Mapping[str, Sequence[str]] = {
     "image-source": SOURCES,
     "privileged": ("auto", "yes", "no"),
@@ -51,7 +48,6 @@ _STOP_TIMEOUT = 60
 REQUEST_TIMEOUT = 30.0
 """Seconds to wait for the Engine to complete or cancel a request from a killed command."""
 
-T = TypeVar("T")
 
 _STATES = {
     "running": (MachineState.RUNNING, ""),
@@ -308,8 +304,6 @@ class DockerDriver:
         return _with_other_name(cluster, name)
 
     def _inspect(self, cluster: ClusterSpec, name: str) -> Container | None:
-        from docker.errors import APIError, NotFound
-
         # The Engine also takes a name such as db1 for the start of one or several IDs.
         with docker_errors(f"look for {name}", name):
             try:
@@ -400,8 +394,6 @@ class DockerDriver:
             return self._host
 
     def _remove(self, container: Container) -> None:
-        from docker.errors import NotFound
-
         name = machine_name(container)
         # NotFound: another process has removed it.
         with docker_errors(f"remove {name}", name), contextlib.suppress(NotFound):
@@ -435,7 +427,7 @@ def new_container(
     return _after_earlier_requests(create)
 
 
-def _after_earlier_requests(request: Callable[[], T]) -> T:
+def _after_earlier_requests[T](request: Callable[[], T]) -> T:
     """Retry a request while the Engine is still busy with a request from a killed command."""
     for elapsed in attempts(REQUEST_TIMEOUT, 0.2):
         try:

@@ -1,7 +1,5 @@
 """The connection to a Docker Engine on which nodes run, and its errors."""
 
-from __future__ import annotations
-
 import grp
 import json
 import os
@@ -15,16 +13,22 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlsplit
+
+lazy import docker
+lazy from docker import DockerClient
+lazy from docker.context import ContextAPI
+lazy from docker.context.config import get_current_context_name, get_meta_file
+lazy from docker.errors import APIError, DockerException
+lazy from paramiko import SSHException
+lazy from requests.exceptions import RequestException
 
 from provision import processes
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Problem
 from provision.machines.installing import how_to_install
-
-if TYPE_CHECKING:
-    from docker import DockerClient
+lazy from provision.machines.docker.logins import Logins
 
 DEFAULT_SOCKET = "unix:///var/run/docker.sock"
 
@@ -76,8 +80,6 @@ class EngineAddress:
 
     @classmethod
     def _of_context(cls, name: str | None, *, nodes: bool) -> EngineAddress:
-        from docker.context import ContextAPI
-        from docker.context.config import get_current_context_name, get_meta_file
 
         name = name or get_current_context_name()
         context = ContextAPI.get_context(name)
@@ -179,13 +181,6 @@ class Engine:
         Raises:
             DockerException: the Engine does not answer.
         """
-        import docker  # takes a quarter of a second, so import it only when it is needed
-        from docker.errors import DockerException
-        from paramiko import SSHException
-        from requests.exceptions import RequestException
-
-        from provision.machines.docker.logins import Logins
-
         environment = {"DOCKER_HOST": self.address.url}
         if self.address.certificates:
             environment["DOCKER_TLS_VERIFY"] = "1"
@@ -212,8 +207,6 @@ class Engine:
         return closing(self.connect(_IMAGE_TIMEOUT))
 
     def _connect(self) -> tuple[Problem | None, DockerClient | None]:
-        from docker.errors import DockerException
-
         try:
             return None, self.connect(_TIMEOUT)
         except DockerException as error:
@@ -291,9 +284,6 @@ def docker_errors(action: str, machine: str | None = None) -> Iterator[None]:
         action: description of the attempted action, such as ``start swarm-node-1``.
         machine: name of the affected machine.
     """
-    from docker.errors import APIError, DockerException
-    from requests.exceptions import RequestException
-
     try:
         yield
     except APIError as error:

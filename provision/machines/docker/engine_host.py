@@ -1,7 +1,5 @@
 """Inspect the host of a Docker Engine, and check that it has enough memory, CPUs and disk space."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -3,24 +3,22 @@
 They run the platforms of scenarios, and have no sshd. They are removed with the cluster.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from docker.errors import NotFound
+lazy from docker.models.containers import Container
 
 from provision import processes
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.labels import WORKSPACE
 from provision.machines.places import PLATFORMS_FILE
 from provision.machines.store import ClusterStore
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
 
 GUEST_OF = "provision.guest-of"
 CONNECTION = "community.docker.docker"
@@ -97,8 +95,6 @@ def containers(engine: Engine, workspace: Path, cluster: str) -> list[Container]
 
 def remove(engine: Engine, workspace: Path, cluster: str) -> None:
     """Remove the containers, their anonymous volumes and their networks. Named volumes stay."""
-    from docker.errors import NotFound
-
     with docker_errors(f"remove the containers and networks of {cluster}"):
         for container in containers(engine, workspace, cluster):
             with suppress(NotFound):

@@ -4,8 +4,6 @@ There are two layers. Docker's internal network is out of the nodes' reach, but 
 of the Engine's host open, and it cannot publish ports. A firewall in each node covers both cases.
 """
 
-from __future__ import annotations
-
 import shlex
 import socket
 from collections.abc import Iterator, Mapping, Sequence

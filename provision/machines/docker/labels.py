@@ -1,18 +1,13 @@
 """Docker labels that identify the objects that provision created. Other objects are left alone."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+
+lazy from docker.models.containers import Container
 
 from provision import __version__
 from provision.errors import UsageError
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
-
-    from provision.machines.driver import ClusterSpec
+lazy from provision.machines.driver import ClusterSpec
 
 CLUSTER = "provision.cluster"
 IDENTITY = "provision.identity"

@@ -1,19 +1,16 @@
 """Change the limits of a node's container while it exists."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from docker.errors import APIError
+lazy from docker.models.containers import Container
 
 from provision.errors import UsageError
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.node import MIB
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
-
-    from provision.machines.driver import MachineSpec
+lazy from provision.machines.driver import MachineSpec
 
 _HEADROOM = 1.1
 """A node needs some memory beyond what it uses, or the kernel kills one of its processes."""
@@ -79,8 +76,6 @@ def require_memory(spec: MachineSpec, used: int) -> None:
 
 def update(engine: Engine, container: Container, spec: MachineSpec) -> None:
     """Set the limits of a container, which need not run."""
-    from docker.errors import APIError
-
     api = engine.client.api
     limits = {
         "Memory": spec.memory * MIB,

@@ -3,8 +3,6 @@
 On its own, the SDK asks all credential helpers before each build, and fails if one of them does.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,21 +1,17 @@
 """The bridge network of a cluster."""
 
-from __future__ import annotations
-
 import ipaddress
 import threading
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
+
+lazy from docker.models.networks import Network
+lazy from docker.types import IPAMConfig, IPAMPool
 
 from provision.errors import MachineError, UsageError
 from provision.machines import subnets
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.labels import owner_labels, require_owner
-
-if TYPE_CHECKING:
-    from docker.models.networks import Network
-
-    from provision.machines.driver import ClusterSpec, Progress
+lazy from provision.machines.driver import ClusterSpec, Progress
 
 _CREATING = threading.Lock()
 """Machines are created side by side, and only the first may create their network."""
@@ -152,8 +148,6 @@ def _create(
     *,
     internal: bool = False,
 ) -> Network:
-    from docker.types import IPAMConfig, IPAMPool
-
     name = network_name(cluster.name)
     with docker_errors(f"create network {name} ({subnet})"):
         network = engine.client.networks.create(

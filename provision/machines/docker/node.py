@@ -1,10 +1,11 @@
 """Create the container of a node, with as many privileges as the Engine can grant."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast
+
+lazy from docker.models.containers import Container
+lazy from docker.types import NetworkingConfig
 
 from provision.errors import MachineError
 from provision.machines import capabilities
@@ -12,11 +13,10 @@ from provision.machines.docker import publishing
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.engine_host import MODULES, EngineHost
 from provision.machines.docker.labels import INDEX, MACHINE, owner_labels
+lazy from provision.machines.driver import Progress
 
 if TYPE_CHECKING:
-    from docker.models.containers import Container
-
-    from provision.machines.driver import ClusterSpec, MachineSpec, Progress
+    from provision.machines.driver import ClusterSpec, MachineSpec
 
 MIB = 1 << 20
 
@@ -130,8 +130,6 @@ def _start(engine: Engine, plan: NodePlan, *, privileged: bool) -> Container:
 def _start_published(
     engine: Engine, plan: NodePlan, bindings: publishing.Bindings, *, privileged: bool
 ) -> Container:
-    from docker.types import NetworkingConfig
-
     name = plan.spec.name
     api = engine.client.api
     networking = NetworkingConfig()

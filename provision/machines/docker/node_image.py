@@ -1,7 +1,5 @@
 """The image from which nodes start. It is built once per Docker Engine from images/node."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os
@@ -11,6 +9,9 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+
+lazy from docker.errors import DockerException, ImageNotFound
+lazy from requests.exceptions import RequestException
 
 from provision.errors import MachineError, UsageError
 from provision.machines import recipes, ubuntu_sources
@@ -215,8 +216,6 @@ class NodeImages:
 
     def require(self, name: str) -> str:
         """Return the name of an image if it exists and is a node image."""
-        from docker.errors import ImageNotFound
-
         try:
             with docker_errors(f"look for image {name}"):
                 image = self._engine.client.images.get(name)
@@ -288,9 +287,6 @@ class NodeImages:
 
     def base_answers(self, release: str, timeout: int = _REGISTRY_TIMEOUT) -> bool:
         """Return whether the Engine has the base image or can get it from a registry."""
-        from docker.errors import DockerException
-        from requests.exceptions import RequestException
-
         base = base_image(release)
         if self._exists(base):
             return True

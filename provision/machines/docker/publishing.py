@@ -4,21 +4,17 @@ This is the case for Docker Desktop, Colima, Rancher Desktop, and rootless and r
 ports are chosen when a container is created and stay the same after a restart.
 """
 
-from __future__ import annotations
-
 import hashlib
 import ipaddress
 import re
 import socket
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
+
+lazy from docker.models.containers import Container
+lazy from docker.models.networks import Network
 
 from provision.errors import MachineError
 from provision.machines.driver import CONSUL_PORT, ENGINE_PORT
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
-    from docker.models.networks import Network
 
 LOOPBACK = "127.0.0.1"
 

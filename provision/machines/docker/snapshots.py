@@ -1,10 +1,10 @@
 """Save a container node as an image of its files and a volume with copies of its volumes."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
+
+lazy from docker.errors import NotFound
+lazy from docker.models.containers import Container
 
 from provision.errors import MachineError
 from provision.machines.docker import boot, volumes
@@ -13,9 +13,6 @@ from provision.machines.docker.labels import CLUSTER, COPYING, machine_name
 from provision.machines.docker.node import VOLUMES, volume_names
 from provision.machines.driver import ClusterSpec, SavedDisks
 from provision.threads import ThreadPool
-
-if TYPE_CHECKING:
-    from docker.models.containers import Container
 
 REPOSITORY = "provision-snapshot"
 FIRST_IMAGE = "provision.snapshot.first-image"
@@ -65,8 +62,6 @@ def save(
 
 def check(engine: Engine, names: Sequence[str], saved: SavedDisks) -> None:
     """Raise MachineError if an image or a volume of the snapshot has been removed."""
-    from docker.errors import NotFound
-
     for name in names:
         with docker_errors(f"look for the saved disk of {name}", name):
             try:

@@ -1,18 +1,15 @@
 """The data volumes of a node's own Docker Engine. They are removed with the node."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Iterator
-from typing import TYPE_CHECKING
+
+lazy from docker.errors import NotFound
+lazy from docker.models.volumes import Volume
 
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.labels import CLUSTER, COPYING, MACHINE, require_owner
 from provision.machines.docker.node import labels, volume_names
 from provision.machines.driver import ClusterSpec, MachineSpec
-
-if TYPE_CHECKING:
-    from docker.models.volumes import Volume
 
 
 def check(engine: Engine, cluster: ClusterSpec, machine: str) -> None:
@@ -67,8 +64,6 @@ def remove_orphans(engine: Engine, cluster: ClusterSpec, machines: Collection[st
 
 def remove_volume(engine: Engine, volume: Volume) -> None:
     """Remove a volume, and first the containers in which a killed command was copying it."""
-    from docker.errors import NotFound
-
     with docker_errors(f"remove volume {volume.name}"):
         copiers = engine.client.containers.list(
             all=True, filters={"label": COPYING, "volume": str(volume.name)}, ignore_removed=True
@@ -80,8 +75,6 @@ def remove_volume(engine: Engine, volume: Volume) -> None:
 
 
 def _machine_volumes(engine: Engine, cluster: ClusterSpec, machine: str) -> Iterator[Volume]:
-    from docker.errors import NotFound
-
     for name in volume_names(cluster.instance_name(machine)):
         with docker_errors(f"look for volume {name}", machine):
             try:

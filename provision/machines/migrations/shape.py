@@ -3,8 +3,6 @@
 A shape has counts and parallel lists where a declaration has one entry per node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 See https://developer.hashicorp.com/vagrant/docs/providers/virtualbox/boxes
 """
 
-from __future__ import annotations
-
 import contextlib
 import uuid
 from collections.abc import Callable, Sequence

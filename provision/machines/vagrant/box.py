@@ -5,8 +5,6 @@ loader is written to the sectors that the BIOS reads, so no loop device or mount
 https://developer.hashicorp.com/vagrant/docs/boxes/format
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

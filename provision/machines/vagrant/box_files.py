@@ -1,7 +1,5 @@
 """Write the files in a Vagrant box: boot sectors, disks in the providers' formats, the archive."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import struct

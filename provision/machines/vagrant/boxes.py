@@ -1,7 +1,5 @@
 """Make sure that Vagrant has the box of an image, without using a registry of boxes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

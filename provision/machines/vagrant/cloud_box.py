@@ -5,14 +5,14 @@ boot. So it behaves like any other box, also without provision. See
 https://cloudinit.readthedocs.io/en/latest/reference/datasources/nocloud.html
 """
 
-from __future__ import annotations
-
 import io
 import json
 import shutil
 import struct
 import tarfile
 from pathlib import Path
+
+lazy import pycdlib
 
 from provision.errors import UsageError
 from provision.machines.vagrant import appliance, programs
@@ -116,8 +116,6 @@ def inspect(image: Image, file: Path) -> tuple[str, int]:
 
 def write_seed(path: Path) -> None:
     """Write the disk that cloud-init reads its configuration from."""
-    import pycdlib
-
     user = {
         "name": "vagrant",
         "shell": "/bin/bash",

@@ -1,7 +1,5 @@
 """Run Vagrant through python-vagrant, with timeouts and readable errors."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

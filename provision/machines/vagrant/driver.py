@@ -1,13 +1,11 @@
 """Run machines as VMs through Vagrant, with VirtualBox, libvirt or Vagrant's docker provider."""
 
-from __future__ import annotations
-
 import contextlib
 import platform
 import shutil
 import threading
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines import subnets
@@ -45,9 +43,7 @@ from provision.machines.vagrant.options import (
 from provision.machines.vagrant.shape import ShapeFolder, instance_of, machine_entry, spec_of
 from provision.machines.vagrant.work import bring_up, creation_lock, machine_lock, vagrant
 from provision.notices import Notice
-
-if TYPE_CHECKING:
-    from provision.machines.vagrant.command import Command
+lazy from provision.machines.vagrant.command import Command, ssh_config
 
 _STATES = {
     "running": MachineState.RUNNING,
@@ -417,8 +413,6 @@ class VagrantDriver:
         if port != 22 and ssh_problem(address, port) and not ssh_problem(address, 22):
             port = 22  # The machine is new, or `up` was interrupted before it moved sshd.
         if ssh_problem(address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT):
-            from provision.machines.vagrant.command import ssh_config
-
             options = ssh_config(self._vagrant(cluster), ShapeFolder(cluster).instance_name(name))
             address, port = options["hostname"], int(options["port"])
             if ssh_problem(

@@ -1,7 +1,5 @@
 """Interpret the value of ``--image`` for VMs: a release, a box's name, a box or a cloud image."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import platform

@@ -4,8 +4,6 @@ VirtualBox's service copies disks on behalf of VBoxManage. If that is killed, th
 keeps the disks locked until it has finished, and registers the result.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Turn the error output of Vagrant and of the hypervisors into errors with hints."""
 
-from __future__ import annotations
-
 import re
 
 from provision.errors import MachineError

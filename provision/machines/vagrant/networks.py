@@ -1,7 +1,5 @@
 """Choose the subnets of a new cluster of VMs."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import ipaddress

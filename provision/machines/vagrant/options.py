@@ -1,7 +1,5 @@
 """Read the vagrant driver's options, and choose the provider and the networks of a new cluster."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Mapping, Sequence
@@ -17,6 +15,9 @@ from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant.networks import host_only_problem, pick_subnets
 from provision.machines.vagrant.shape import mark, network_names
 from provision.notices import Notice
+lazy from provision.machines import capabilities
+lazy from provision.machines.docker.engine import Engine
+lazy from provision.machines.docker.node_image import NodeImages
 
 PROVIDERS = ("auto", "virtualbox", "libvirt", "docker")
 VIRTUALIZATIONS = ("auto", "kvm", "qemu")
@@ -193,10 +194,6 @@ def obstacle(
 
 def docker_part(specs: Sequence[MachineSpec], progress: Progress) -> dict[str, Any]:
     """Return the settings with which Vagrant's docker provider runs the node image."""
-    from provision.machines import capabilities
-    from provision.machines.docker.engine import Engine
-    from provision.machines.docker.node_image import NodeImages
-
     engine = Engine()
     mask = capabilities.engine_bounding_mask()
     arguments = ["--cgroupns=private", f"--security-opt=seccomp={capabilities.seccomp_profile()}"]

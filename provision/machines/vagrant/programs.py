@@ -1,7 +1,5 @@
 """Run the hypervisors' own commands, such as VBoxManage and virsh."""
 
-from __future__ import annotations
-
 import os
 import platform
 import subprocess

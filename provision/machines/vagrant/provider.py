@@ -1,7 +1,5 @@
 """Check Vagrant's providers, and remove the machines and networks that Vagrant leaves behind."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

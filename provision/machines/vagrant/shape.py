@@ -9,8 +9,6 @@ CLUSTER/vagrant/
     NAME.lock       held while Vagrant works on the machine
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shutil

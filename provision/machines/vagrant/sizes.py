@@ -4,8 +4,6 @@ Vagrant applies the size in shape.json whenever it boots a VM. The size there ch
 VM is off, so it is always the one with which the VM runs, also after an interrupted command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

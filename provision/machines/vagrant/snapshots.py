@@ -8,8 +8,6 @@ FOLDER/
     NAME/saved/         VirtualBox: a full clone, which is not registered
 """
 
-from __future__ import annotations
-
 import html
 import json
 import re

@@ -3,8 +3,6 @@
 Vagrant forgets such a machine, and would create an empty one. A copy of its records prevents that.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Ask VirtualBox about this host and its host-only networks."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import platform

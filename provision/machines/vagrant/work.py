@@ -1,14 +1,11 @@
 """Run Vagrant for one machine, with the locks that it needs."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from provision.errors import MachineError
 from provision.machines.driver import ClusterSpec, Progress
@@ -17,9 +14,7 @@ from provision.machines.places import cache_directory
 from provision.machines.vagrant import leftovers
 from provision.machines.vagrant.shape import ShapeFolder
 from provision.notices import Notice
-
-if TYPE_CHECKING:
-    from provision.machines.vagrant.command import Command
+lazy from provision.machines.vagrant.command import Command
 
 # After this line Vagrant only waits for the machine, so the next one can be created.
 _WAITING_LINE = re.compile(r"Waiting for (?:domain|machine|the machine)")
@@ -72,9 +67,6 @@ def vagrant_without_machines(provider: str) -> Iterator[Command]:
 
 
 def _command(root: Path, timeout: float, log: Path, locks: Sequence[int] = ()) -> Command:
-    # python-vagrant prints a warning if Vagrant is missing. check() reports this better.
-    from provision.machines.vagrant.command import Command
-
     # Before version 2.4, Vagrant resizes VirtualBox's disks only with this feature.
     features = [*filter(None, [os.environ.get("VAGRANT_EXPERIMENTAL")]), "disks"]
     environment = {

@@ -6,8 +6,6 @@ commands and files go through provision's own session with the node.
 https://docs.ansible.com/ansible/latest/dev_guide/developing_plugins.html#action-plugins
 """
 
-from __future__ import annotations
-
 import math
 import sys
 import traceback

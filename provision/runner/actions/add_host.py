@@ -1,7 +1,5 @@
 """add_host: add a host to the inventory for the rest of the run."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.agent.spec import Param, Spec

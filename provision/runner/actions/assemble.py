@@ -1,7 +1,5 @@
 """assemble: create a file from fragments on the node or on the controller."""
 
-from __future__ import annotations
-
 from provision.agent.modules.assemble import SPEC, fragment_names, join_fragments
 from provision.agent.modules.copy import SPEC as COPY
 from provision.agent.task import ModuleFailed

@@ -1,7 +1,5 @@
 """assert: fail if a condition is false."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.agent.spec import Param, Spec

@@ -1,7 +1,5 @@
 """async_status: return the status of a background task from its file in ``ansible_async_dir``."""
 
-from __future__ import annotations
-
 from provision.agent.modules.async_status import SPEC
 from provision.runner.actions.background import job_status
 from provision.runner.context import Action, TaskContext

@@ -1,7 +1,5 @@
 """Run tasks with ``async`` in the background on the node."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from dataclasses import replace
@@ -16,6 +14,7 @@ from provision.runner.events import Polled
 from provision.runner.keywords import render_number, variable_value
 from provision.runner.outcome import Result, add_lines
 from provision.templating import is_template
+lazy from provision.runner.foreign.call import result_of, take_secrets
 
 DEFAULT_POLL = 15.0
 """Seconds between two reports that a job is still running."""
@@ -73,8 +72,6 @@ def job_status(context: TaskContext, args: Mapping[str, Any]) -> Result:
     if "module_stdout" not in result:
         return result
     # The job was a foreign module, whose result is in its output.
-    from provision.runner.foreign.call import result_of, take_secrets  # slow to import
-
     result = take_secrets(context, {"module_stderr": "", **result})
     if "msg" in result:
         return result

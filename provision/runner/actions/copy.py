@@ -3,8 +3,6 @@
 The other actions that send files (template, assemble, script) use ``send`` too.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections import deque

@@ -1,7 +1,5 @@
 """debug: show a message or a variable."""
 
-from __future__ import annotations
-
 from provision.agent.spec import Param, Spec
 from provision.errors import TaskFailed
 from provision.runner.context import Action, TaskContext

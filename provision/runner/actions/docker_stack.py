@@ -4,8 +4,6 @@ The controller parses them, because the agent has no YAML parser. The agent then
 node's Docker Engine, so that the node does not need the `docker` command.
 """
 
-from __future__ import annotations
-
 import base64
 import posixpath
 from collections.abc import Mapping

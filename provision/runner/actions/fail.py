@@ -1,7 +1,5 @@
 """fail: fail with a message."""
 
-from __future__ import annotations
-
 from provision.agent.spec import Param, Spec
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result

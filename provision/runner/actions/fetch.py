@@ -1,7 +1,5 @@
 """fetch: copy files from nodes to the controller."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

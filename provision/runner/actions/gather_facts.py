@@ -1,7 +1,5 @@
 """gather_facts: collect information about the host, usually as the first task of a play."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 
@@ -10,6 +8,8 @@ from provision.errors import TaskFailed
 from provision.playbook.foreign import ForeignSpec
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
+lazy from provision.runner.foreign import call
+lazy from provision.templating.filters.mappings import combine
 
 INTERPRETER = "discovered_interpreter_python"
 _MERGE = "append_rp"
@@ -26,8 +26,6 @@ def run(context: TaskContext) -> Result:
     ]
     if names == ["setup"]:
         return _setup(context)
-    from provision.templating.filters.mappings import combine  # few playbooks need it
-
     facts: dict[str, Any] = {}
     for name in names:
         result = _run_module(context, name)
@@ -44,8 +42,6 @@ def _run_module(context: TaskContext, name: str) -> Result:
     if spec.name == "setup":
         return _setup(context)
     if isinstance(spec, ForeignSpec):
-        from provision.runner.foreign import call
-
         return call.run(replace(context, spec=spec, args=context.defaults_of(spec.name)))
     return context.call(spec.name, spec.validate(context.defaults_of(spec.name)))
 

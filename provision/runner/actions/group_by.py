@@ -1,7 +1,5 @@
 """group_by: add hosts to groups whose names come from variables."""
 
-from __future__ import annotations
-
 from provision.agent.spec import Param, Spec
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result

@@ -1,7 +1,5 @@
 """include_role: run a role, whose name can depend on earlier tasks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.agent.spec import Spec

@@ -1,7 +1,5 @@
 """include_vars: read variables from files during the play."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """meta: control the play, for example run handlers now or end the play."""
 
-from __future__ import annotations
-
 from provision.agent.spec import Param, Spec
 from provision.playbook.model import Task
 from provision.runner.context import Action, TaskContext

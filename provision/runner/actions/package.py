@@ -1,7 +1,5 @@
 """package: install packages with the module for the node's package manager."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from provision.agent.modules import apt

@@ -1,7 +1,5 @@
 """pause: wait for some time, or until the user continues."""
 
-from __future__ import annotations
-
 import datetime as dt
 import getpass
 import os

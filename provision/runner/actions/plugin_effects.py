@@ -1,7 +1,5 @@
 """Apply the changes that action plugins make to a run: new variables, hosts and groups."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar

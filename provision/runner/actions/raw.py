@@ -1,7 +1,5 @@
 """raw: run a shell command without the agent, for nodes that have no Python yet."""
 
-from __future__ import annotations
-
 import shlex
 
 from provision.agent.spec import Param, Spec

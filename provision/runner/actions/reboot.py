@@ -1,7 +1,5 @@
 """reboot: restart the machine, and wait until it can run tasks again."""
 
-from __future__ import annotations
-
 import shlex
 import time
 

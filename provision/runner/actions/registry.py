@@ -1,7 +1,5 @@
 """List all actions, and import each one when a playbook uses it."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable, Iterator, Mapping
 
@@ -10,6 +8,8 @@ from provision.playbook.foreign import ForeignSpec
 from provision.playbook.model import Task
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
+lazy from provision.runner.actions import action_plugin, service_defaults
+lazy from provision.runner.foreign import call
 
 _NAMES = (
     "add_host",
@@ -76,14 +76,8 @@ def controller_part(task: Task, spec: Spec) -> Callable[[TaskContext], Result] |
     if isinstance(spec, ForeignSpec):
         # Import these here, because few playbooks need them.
         if spec.action is not None and not spec.refusal:
-            from provision.runner.actions import action_plugin
-
             return action_plugin.run
-        from provision.runner.foreign import call
-
         return call.run
     if task.action == "service" and task.settings.module_defaults:
-        from provision.runner.actions import service_defaults
-
         return service_defaults.run
     return ACTIONS[task.action].run if task.action in ACTIONS else None

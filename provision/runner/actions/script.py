@@ -1,7 +1,5 @@
 """script: copy a script from the controller to the node, and run it there."""
 
-from __future__ import annotations
-
 import io
 import shlex
 from typing import Any

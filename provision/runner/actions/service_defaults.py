@@ -1,7 +1,5 @@
 """Run `service` with the ``module_defaults`` of `systemd`, on the nodes that use systemd."""
 
-from __future__ import annotations
-
 from provision.agent.spec import ArgumentError
 from provision.errors import TaskFailed
 from provision.playbook.settings import SYSTEMD_FOR_SERVICE

@@ -1,7 +1,5 @@
 """set_fact: set variables of the host for the rest of the run."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.agent.spec import Param, Spec

@@ -1,7 +1,5 @@
 """set_stats: add custom values to the summary at the end of the run."""
 
-from __future__ import annotations
-
 from provision.agent.spec import TRUE_WORDS, Param, Spec
 from provision.errors import TaskFailed
 from provision.playbook.values import is_variable_name

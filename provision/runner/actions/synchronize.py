@@ -1,7 +1,5 @@
 """synchronize: run rsync on this machine, or on the host that the task is delegated to."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """template: create a file on the node from a Jinja2 template on the controller."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """unarchive: unpack an archive from the controller or the node."""
 
-from __future__ import annotations
-
 from provision.agent.modules.unarchive import SPEC
 from provision.runner.context import Action, TaskContext
 from provision.runner.files.lookup import find

@@ -1,7 +1,5 @@
 """uri: send an HTTP request from the node. The body can contain files from the controller."""
 
-from __future__ import annotations
-
 from provision.agent.modules.uri import SPEC
 from provision.agent.task import ModuleFailed
 from provision.agent.web import multipart

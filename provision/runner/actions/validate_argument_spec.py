@@ -5,8 +5,6 @@ nested options), and rules for combining them, such as ``mutually_exclusive``.
 https://docs.ansible.com/ansible/latest/playbook_guide/playbooks_reuse_roles.html#role-argument-validation
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """wait_for_connection: wait until a host can run tasks."""
 
-from __future__ import annotations
-
 import time
 
 from provision.agent.spec import Param, Spec

@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/plugins/become.html
 """
 
-from __future__ import annotations
-
 import shlex
 import threading
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Cache the connection settings of hosts until a variable changes."""
 
-from __future__ import annotations
-
 from collections import ChainMap
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -18,6 +16,8 @@ from provision.runner.options import RunOptions
 from provision.templating import Scope, Templar, is_template
 from provision.transport import openssh
 from provision.transport.target import Become, CommandRunner, Target
+lazy from provision.runner.connections.become_plugin import with_plugin
+lazy from provision.runner.connections.plugin import find_plugin
 
 
 class Connections:
@@ -142,12 +142,8 @@ class Connections:
 
 
 def _find_plugin(*arguments: Any) -> CommandRunner | None:
-    from provision.runner.connections.plugin import find_plugin  # few playbooks need it
-
     return find_plugin(*arguments)
 
 
 def _find_become(*arguments: Any) -> Become | None:
-    from provision.runner.connections.become_plugin import with_plugin  # few playbooks need it
-
     return with_plugin(*arguments)

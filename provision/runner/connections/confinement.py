@@ -1,7 +1,5 @@
 """Keep the connections of a run on the machines that its inventory allows."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path

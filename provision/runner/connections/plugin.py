@@ -5,22 +5,18 @@ They are written for ansible-core's classes, so they need an installed ansible-c
 https://docs.ansible.com/ansible/latest/dev_guide/developing_plugins.html#connection-plugins
 """
 
-from __future__ import annotations
-
 import tempfile
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from provision.errors import ProvisionError, TaskFailed, Unreachable
 from provision.runner.keywords import variable_value
 from provision.templating import OMIT, Scope
 from provision.templating.plugins import PLUGINS, Variables, option_from_facts
-
-T = TypeVar("T")
 
 _CREATE_INPUT_FOLDER = "umask 077 && mktemp -d"
 
@@ -116,7 +112,7 @@ def read_options(names: Iterable[str], variables: Mapping[str, Any], host: str) 
     return {name: value for name, value in options.items() if value is not OMIT}
 
 
-def call_plugin(host: str, call: Callable[[], T]) -> T:
+def call_plugin[T](host: str, call: Callable[[], T]) -> T:
     """Call a plugin, and translate its errors."""
     try:
         return call()

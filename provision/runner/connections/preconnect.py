@@ -9,15 +9,13 @@ inventory need templates to determine the hosts and their connections. No node i
 is only installed after the playbook has been read without errors.
 """
 
-from __future__ import annotations
-
 import contextlib
 import sys
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision.errors import ProvisionError
 from provision.inventory import Inventory
@@ -27,9 +25,9 @@ from provision.runner.connections.confinement import confine
 from provision.runner.options import RunOptions
 from provision.transport import openssh
 from provision.transport.target import Target
-
-if TYPE_CHECKING:  # slow to import
-    from provision.transport.pool import SessionPool
+lazy from provision.transport import ssh
+lazy from provision.transport.payload import payload
+lazy from provision.transport.pool import SessionPool
 
 SWITCH_INTERVAL = 0.0005
 """Seconds after which Python switches threads while modules are imported. With the default of 5 ms,
@@ -51,8 +49,6 @@ def preconnect(
     if not connections:
         yield
         return
-    from provision.transport.payload import payload
-
     interval = sys.getswitchinterval()
     sys.setswitchinterval(SWITCH_INTERVAL)
     try:
@@ -60,8 +56,6 @@ def preconnect(
             for connection in connections:
                 threading.Thread(target=_open, args=(pool, connection), daemon=True).start()
             if any(_needs_paramiko(connection.target) for connection in connections):
-                from provision.transport import ssh
-
                 # Import the SSH library first, because no handshake can start without it.
                 ssh.load()
             # Read the agent's 190 files during the handshakes. Later, each read would compete with

@@ -1,13 +1,11 @@
 """Determine the host and user of a task's session from variables, keywords and options."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from provision.errors import InventoryError, PlaybookError, TemplateError, did_you_mean
 from provision.installed_ansible import how_to_install, installed_ansible
@@ -28,9 +26,7 @@ from provision.transport.target import (
     PrivateKey,
     Target,
 )
-
-if TYPE_CHECKING:
-    from provision.playbook.model import Settings
+lazy from provision.playbook.model import Settings
 
 FindPlugin = Callable[[str, str, Mapping[str, Any], Mapping[str, Any]], CommandRunner | None]
 """Receives the connection's name, the host, its variables, and keywords such as remote_user."""

@@ -1,7 +1,5 @@
 """Read options of the ssh command in variables such as ``ansible_ssh_common_args``."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Read and hash files that are sent to hosts, once for all hosts."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from concurrent.futures import Future

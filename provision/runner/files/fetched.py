@@ -1,7 +1,5 @@
 """Tell the files that rehearsals have fetched from those that may come from real hosts."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Split a folder into parts to send to hosts, and batch its small files."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterator, Sequence

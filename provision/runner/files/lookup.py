@@ -1,7 +1,5 @@
 """Find and read the files that tasks name, for example in ``src``."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

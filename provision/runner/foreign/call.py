@@ -1,7 +1,5 @@
 """Run a foreign module on a node, and return its result."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

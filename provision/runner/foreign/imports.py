@@ -1,7 +1,5 @@
 """Find all files of Ansible's library that a module imports, directly or indirectly."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import re

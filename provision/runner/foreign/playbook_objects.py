@@ -5,8 +5,6 @@ the inherited values and without secrets. ``module_defaults`` is left out, becau
 which of its values are secret.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/dev_guide/developing_program_flow_modules.html
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

@@ -4,8 +4,6 @@ Plugins get copies, so they cannot change the run. As in Ansible, ``get_vars`` r
 they are written, and only ``hostvars`` renders them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The handlers of a play, and which of them a notification runs."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Sequence
 

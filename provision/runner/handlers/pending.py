@@ -4,8 +4,6 @@ A task that has changed something does not change it again in the next run, so i
 its handler again. If a run fails or is killed before the handler runs, the next run must run it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Iterator, Mapping

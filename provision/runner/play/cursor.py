@@ -4,8 +4,6 @@ Each host has its own cursor. The effect of a failure depends only on the blocks
 Positions are sortable paths, so a strategy keeps hosts in step by running the earliest task first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple

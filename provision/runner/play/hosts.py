@@ -1,7 +1,5 @@
 """The hosts of a play: their order, and the batches that ``serial`` divides them into."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Render the keywords of a play. Their templates see only variables that all hosts share."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from dataclasses import fields, replace

@@ -1,7 +1,5 @@
 """A play in progress: its hosts, their variables, and which task each of them runs next."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Select tasks with ``--tags``, ``--skip-tags`` and ``--start-at-task``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from fnmatch import fnmatchcase
 from typing import Any

@@ -1,7 +1,5 @@
 """The base class of strategies. It runs a task on a host, and moves the host to its next task."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

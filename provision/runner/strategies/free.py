@@ -1,7 +1,5 @@
 """The free and host_pinned strategies: no host waits for the others."""
 
-from __future__ import annotations
-
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 
 from provision.runner.outcome import Outcome

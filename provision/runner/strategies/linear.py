@@ -1,7 +1,5 @@
 """The linear strategy: all hosts finish a task before any of them begins the next."""
 
-from __future__ import annotations
-
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 
 from provision.errors import ProvisionError

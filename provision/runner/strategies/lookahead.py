@@ -1,7 +1,5 @@
 """Find out what a task depends on, and whether earlier tasks could still change it."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import Iterator
@@ -17,6 +15,7 @@ from provision.runner.play.state import PlayState
 from provision.runner.task.preparation import OPEN_FILES_VARIABLE, TaskPreparation
 from provision.templating import Scope, is_template
 from provision.templating.names import names_in, names_used
+lazy from provision.runner.actions.template import read_template
 
 MAX_PENDING_CALLS = 32
 """The maximum number of tasks or loop items in flight per host."""
@@ -81,8 +80,6 @@ def names_of_connection(preparation: TaskPreparation) -> frozenset[str] | None:
 
 def names_of_template(context: TaskContext) -> frozenset[str] | None:
     """Return the names in the file of a ``template`` task."""
-    from provision.runner.actions.template import read_template
-
     _, text = read_template(context)
     if text.startswith("#jinja2:"):  # names_in does not support other delimiters
         return None

@@ -17,8 +17,6 @@ not change:
 ``ansible_pipelining: false`` turns this off for hosts that share files with each other.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections import deque

@@ -1,7 +1,5 @@
 """Prepare a task's arguments, including ``module_defaults``, and its ``environment``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ A command that check mode skips registers an empty result. A later task that fai
 is skipped instead, with the reason, and so are the tasks that depend on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Evaluate ``when``, ``changed_when``, ``failed_when``, ``until`` and ``break_when``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -4,11 +4,9 @@ The modules for ACLs get none, because the operator's token does not allow what 
 tests/compat/test_newest_consul.py compares this file with the newest community.general.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from provision.agent.consul.address import ADDRESS_VARIABLE, DEFAULT_PORT, choose_address
 from provision.agent.conversion import to_int
@@ -18,9 +16,7 @@ from provision.errors import TaskFailed
 from provision.playbook.foreign import ForeignSpec
 from provision.runner.context import TaskContext
 from provision.transport.target import Target
-
-if TYPE_CHECKING:
-    from provision.inventory.consul import ClusterConsul, ConsulNode
+lazy from provision.inventory.consul import ClusterConsul, ConsulNode
 
 _REGISTERING_MODULES = frozenset({"consul", "consul_agent_check", "consul_agent_service"})
 """An agent stores the token of a registration on its disk, so these do not get the operator's."""

@@ -1,7 +1,5 @@
 """Run one task on one host, including its loop and its retries."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

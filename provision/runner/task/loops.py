@@ -1,7 +1,5 @@
 """``loop`` and ``with_X``: the items of a task, and the variables that each of them sets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -16,6 +14,7 @@ from provision.templating import OMIT, Scope, Templar, is_template, look_up
 from provision.templating.lazy import finalize, wrap
 from provision.templating.undefined import Undefined
 from provision.templating.values import RenderedList
+lazy from provision.templating.lookups.files import subfolder_for
 
 _HINTS: dict[type, str] = {
     dict: 'write loop: "{{ variable | dict2items }}" to loop over a dictionary',
@@ -61,8 +60,6 @@ def _values(task: Task, loop: Loop, scope: Scope, templar: Templar) -> Sequence[
     options = {}
     if loop.lookup == "first_found":
         values = _defined_terms(loop.items, scope)
-        from provision.templating.lookups.files import subfolder_for  # few tasks need it
-
         options = {"folder": subfolder_for(task.action)}
     else:
         values = templar.render(loop.items, scope, at=task.at)

@@ -1,7 +1,5 @@
 """Render a task's keywords and arguments for one host, and find the host of ``delegate_to``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

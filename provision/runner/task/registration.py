@@ -1,7 +1,5 @@
 """What a task knows of its own results: ``register``, and the object ``_task``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

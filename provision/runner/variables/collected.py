@@ -1,7 +1,5 @@
 """The variables that a run collects for a host: facts, include_vars, set_fact and register."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 

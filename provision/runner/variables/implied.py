@@ -4,8 +4,6 @@ Most of them describe the connection under all the names that Ansible has for it
 when a template asks, and are no part of a host's variables, so they never decide how to connect.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

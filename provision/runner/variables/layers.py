@@ -1,7 +1,5 @@
 """Variables in order of precedence, without copying them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/reference_appendices/special_variables.html
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import sys

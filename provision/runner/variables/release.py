@@ -1,7 +1,5 @@
 """Let a project's check of ``ansible_version`` accept the oldest release that provision follows."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Any

@@ -4,8 +4,6 @@ These variables control how provision connects to hosts, or the runner sets them
 can set them, for example with ``set_fact``. ansible-core protects the same names from facts.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from typing import Any

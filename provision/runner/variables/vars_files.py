@@ -1,7 +1,5 @@
 """Load the ``vars_files`` of a play."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress

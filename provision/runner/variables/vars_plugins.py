@@ -5,8 +5,6 @@ They are written for ansible-core's classes, so they need an installed ansible-c
 https://docs.ansible.com/ansible/latest/plugins/vars.html
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping
 from importlib import import_module

@@ -1,7 +1,5 @@
 """``vars_prompt``: variables that the user enters at the start of a play."""
 
-from __future__ import annotations
-
 import getpass
 import sys
 from collections.abc import Mapping

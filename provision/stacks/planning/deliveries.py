@@ -1,7 +1,5 @@
 """Plan the transfer of builds, which no registry has, to the nodes that may run them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 

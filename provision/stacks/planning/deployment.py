@@ -1,7 +1,5 @@
 """Plan `deploy stack`: turn the files into the services that should run, and record a release."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Collection
 from dataclasses import replace

@@ -3,8 +3,6 @@
 The section "Checks before a deployment" of docs/reference/compose.md has the rules for users.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence

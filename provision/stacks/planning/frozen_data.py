@@ -1,7 +1,5 @@
 """Let data that a service has written stay its data after the files have added ``:ro``."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 from collections.abc import Collection, Mapping

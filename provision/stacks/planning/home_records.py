@@ -1,7 +1,5 @@
 """Keep the recorded home of a service if it still applies, or else plan to record a new one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

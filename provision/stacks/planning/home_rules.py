@@ -1,7 +1,5 @@
 """Decide which services get a home. docs/reference/data-rules.md has the rules for users."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from provision.access.homes import (

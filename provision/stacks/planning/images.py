@@ -5,8 +5,6 @@ digest, and a pushed or built one a tag of its own, which no registry has. That 
 *version*, such as ``web:1-3f2a9c1b7d4e`` for the plain name ``web:1``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Find the homes that some data already has, under whatever service's name."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -5,8 +5,6 @@ service therefore has to stop before the old one, and to start again after it. A
 such a second writer, but a stack of 0.8.0 may still have one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 

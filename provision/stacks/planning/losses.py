@@ -1,7 +1,5 @@
 """Refuse a plan that separates tasks from their files, unless the user has accepted that."""
 
-from __future__ import annotations
-
 from provision.access import homes
 from provision.errors import UsageError
 from provision.stacks.planning.plan import StackPlan

@@ -3,8 +3,6 @@
 Docker keeps the options of a volume that exists, so each update would go on erasing its files.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 

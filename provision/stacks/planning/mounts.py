@@ -4,8 +4,6 @@ The table "Mounted files" in docs/reference/compose.md has the rules for users. 
 gets a *node path*, which is usually a folder of the stack, such as /srv/provision-stacks/shop/data.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping

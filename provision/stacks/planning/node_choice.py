@@ -1,7 +1,5 @@
 """Choose the node of a new home, as "The choice of a home" in docs/reference/data-rules.md says."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Plan the networks, secrets and configs of a stack."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 from provision.agent.docker.stack_parts import CREATE_COMMANDS, conflict, unused_versions

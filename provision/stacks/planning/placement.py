@@ -4,8 +4,6 @@
 ``node_choice`` picks the node for a new home. This module turns the homes into constraints.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from copy import deepcopy

@@ -4,8 +4,6 @@ Such an image leaves a volume alone that already has a program, so a kept one wo
 updated. The section "Programs in volumes" of docs/reference/data-rules.md has the rules for users.
 """
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Plan `deploy rm` and `deploy prune`. Neither removes a volume."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from provision.cluster.images.names import version_name

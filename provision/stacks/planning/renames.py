@@ -3,8 +3,6 @@
 The first table of "Renames and shared data" in docs/reference/compose.md has the rules for users.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

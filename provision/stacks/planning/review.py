@@ -4,8 +4,6 @@ A service that is created or gets new tasks has passed this review, and gets a l
 harmful setting is known to be an edit. Without it, the service may have run that way all along.
 """
 
-from __future__ import annotations
-
 from provision.agent.docker.stack_specs import forbids_privileges, privileges_conflict
 from provision.compose.objections import Update
 from provision.compose.review import asks_for_all_settings, review

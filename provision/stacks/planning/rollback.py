@@ -1,7 +1,5 @@
 """Plan `deploy rollback`: return a stack to one of its releases."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Order the steps that take a stack from its running services to the wanted ones."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace

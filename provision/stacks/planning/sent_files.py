@@ -3,8 +3,6 @@
 These reach every node, and belong to releases and backups.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

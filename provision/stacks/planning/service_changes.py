@@ -1,7 +1,5 @@
 """Plan the steps that create, update, stop and remove single services, and track their effect."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The section "Images" of docs/reference/compose.md has the rules for users. A met
 registry adds a question to the plan, so callers use it only where its result matters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from provision.cluster.images.availability import Fault, Resolved

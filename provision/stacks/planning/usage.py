@@ -1,7 +1,5 @@
 """Plan the record of where a stack has data, beyond its homes, and of its services' files."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 

@@ -3,8 +3,6 @@
 Docker creates a missing volume without a word, and keeps the options of one that exists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from provision.access import homes

@@ -3,8 +3,6 @@
 The section "Anonymous volumes" of docs/reference/data-rules.md has the rules for users.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable

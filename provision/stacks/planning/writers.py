@@ -3,8 +3,6 @@
 The second table of "Renames and shared data" in docs/reference/compose.md has the rules for users.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from provision.access import homes

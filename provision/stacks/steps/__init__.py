@@ -3,8 +3,6 @@
 After an interruption, the next command observes and plans again.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from provision.cluster.steps import step

@@ -1,7 +1,5 @@
 """Steps that prepare the data of services. None of them deletes or overwrites a file."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 from collections.abc import Collection, Mapping, Sequence

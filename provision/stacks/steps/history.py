@@ -1,7 +1,5 @@
 """Steps that keep the records of a stack's releases."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

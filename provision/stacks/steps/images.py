@@ -1,7 +1,5 @@
 """Steps that bring builds to the nodes, and remove them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The steps with which a deployment remembers, and finally checks, where its data is."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace

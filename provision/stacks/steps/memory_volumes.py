@@ -1,7 +1,5 @@
 """Steps that replace a tmpfs volume, and carry its files over in a volume on the node's disk."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

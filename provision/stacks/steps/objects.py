@@ -1,7 +1,5 @@
 """Steps that create, update and remove the swarm's objects."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Steps that wait until services run, or until they are gone."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence

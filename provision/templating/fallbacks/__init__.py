@@ -4,8 +4,6 @@ An installed collection takes precedence. This package is imported only when a t
 name that provision does not have otherwise.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

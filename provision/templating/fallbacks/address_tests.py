@@ -1,7 +1,5 @@
 """The tests of ansible.utils, which classify addresses and networks."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import socket

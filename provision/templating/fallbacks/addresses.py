@@ -1,7 +1,5 @@
 """The filters of ansible.utils that need the Python package netaddr, such as ``ipaddr``."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable
 from typing import Any

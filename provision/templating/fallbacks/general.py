@@ -1,7 +1,5 @@
 """Filters of community.general: JMESPath, lists as sets, dictionaries, CSV and durations."""
 
-from __future__ import annotations
-
 import csv
 import io
 import itertools

@@ -1,7 +1,5 @@
 """Import the optional Python packages of the extra ``filters``."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The other filters of ansible.utils: networks, and paths through nested data."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Callable, Mapping

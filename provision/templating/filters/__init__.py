@@ -5,8 +5,6 @@ installed collection through ``provision.templating.plugins``, or from
 ``provision.templating.fallbacks``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

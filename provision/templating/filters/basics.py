@@ -1,7 +1,5 @@
 """Filters for default values, booleans and types."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,10 +1,9 @@
 """Filters for checksums, password hashes, UUIDs and vault-encrypted text."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from typing import Any
+lazy import uuid
 
 from provision.errors import DataError, TemplateError
 from provision.inventory.vault import Vault, is_encrypted
@@ -59,8 +58,6 @@ def password_hash(
 
 def to_uuid(string: Any, namespace: str = _NAMESPACE) -> str:
     """Return a UUID that is always the same for the same text."""
-    import uuid
-
     try:
         namespace_uuid = uuid.UUID(str(namespace))
     except ValueError:

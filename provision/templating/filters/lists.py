@@ -1,7 +1,5 @@
 """Filters for lists: flatten, combine, select, and use them as sets."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Mapping
 from random import Random, SystemRandom

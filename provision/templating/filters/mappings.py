@@ -1,7 +1,5 @@
 """Filters for mappings: merge them, and convert them to lists and back."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Literal
 

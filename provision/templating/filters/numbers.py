@@ -1,7 +1,5 @@
 """Filters for numbers, sizes, dates and times."""
 
-from __future__ import annotations
-
 import math
 import re
 import time

@@ -1,7 +1,5 @@
 """Filters that hide a value in the output of a run."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Any

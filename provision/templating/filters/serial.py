@@ -1,7 +1,5 @@
 """Filters for JSON, YAML and Base64."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import json

@@ -1,7 +1,5 @@
 """Filters for text, URLs, regular expressions and paths. Paths refer to the controller's files."""
 
-from __future__ import annotations
-
 import ntpath
 import os
 import re

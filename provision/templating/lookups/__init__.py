@@ -3,10 +3,9 @@
 ``with_NAME`` loops use them through ``look_up``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
+lazy import logging
 
 from jinja2 import pass_context
 
@@ -99,8 +98,6 @@ def look_up(
         if errors == "ignore":
             return None
         if errors == "warn":
-            import logging  # imported here because it takes 3 ms
-
             secrets = scope.templar.secrets
             reason = secrets.hide(str(error)) if secrets else error
             logging.getLogger("provision.lookup").warning(

@@ -1,10 +1,9 @@
 """The arguments of a lookup, and the search for its files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
+lazy import logging
 
 from provision.errors import DataError, TemplateError, did_you_mean
 from provision.templating.filters.basics import to_bool
@@ -12,6 +11,7 @@ from provision.templating.filters.lists import flatten
 from provision.templating.lazy import finalize
 from provision.templating.reads import note_secret
 from provision.templating.scope import Scope
+lazy from provision.inventory.variable_files import is_encrypted_file, read_text
 
 
 class Request(NamedTuple):
@@ -34,8 +34,6 @@ class Request(NamedTuple):
     def take(self, **defaults: Any) -> dict[str, Any]:
         """Return the options with their defaults. Ignore unknown options with a warning."""
         for name in self.options.keys() - defaults.keys():
-            import logging  # imported here because it takes 3 ms
-
             suggestion = did_you_mean(name, defaults)
             logging.getLogger("provision.lookup").warning(
                 "the lookup '%s' has no option '%s'%s",
@@ -74,8 +72,6 @@ class Request(NamedTuple):
 
     def read(self, path: Path, encoding: str = "utf-8") -> str:
         """Return the text of a file, decrypted if necessary. Raises TemplateError."""
-        from provision.inventory.variable_files import is_encrypted_file, read_text
-
         if self.scope.templar.vault is not None and is_encrypted_file(path):
             note_secret()
         try:

@@ -1,14 +1,16 @@
 """Lookups that read environment variables, command output and URLs on the controller."""
 
-from __future__ import annotations
-
 import os
 from base64 import b64encode
 from typing import Any
+lazy import ssl
+lazy import urllib.error
+lazy import urllib.request
 
 from provision import processes
 from provision.errors import TemplateError
 from provision.templating.lookups.base import Lookup, Request
+lazy from provision.agent.web.http_sending import Redirects
 
 
 def env(request: Request) -> list[Any]:
@@ -67,11 +69,6 @@ def url(request: Request) -> list[Any]:
 
 
 def _fetch(address: str, options: dict[str, Any]) -> str:
-    import ssl  # imported here, with urllib, because it takes 20 ms
-    import urllib.error
-    import urllib.request
-
-    from provision.agent.web.http_sending import Redirects
 
     if not address.startswith(("http://", "https://", "ftp://", "file://")):
         raise TemplateError(f"'{address}' is not a URL")

@@ -1,14 +1,13 @@
 """Lookups of files on the controller."""
 
-from __future__ import annotations
-
 import csv
 import io
 import re
 from collections.abc import Callable
 from glob import glob
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import configparser
 
 from provision.errors import Location, TemplateError, did_you_mean
 from provision.located import LocatedStr
@@ -19,9 +18,6 @@ from provision.templating.lazy import finalize
 from provision.templating.lookups.base import Lookup, Request
 from provision.templating.template_files import with_file_variables
 from provision.templating.undefined import Undefined
-
-if TYPE_CHECKING:
-    import configparser
 
 
 def file(request: Request) -> list[Any]:
@@ -206,8 +202,6 @@ def ini(request: Request) -> list[Any]:
         "allow_none": False,
         "interpolation": True,
     }
-    import configparser
-
     values: list[Any] = []
     for term in request.texts():
         words, term_options = _words(term, defaults)

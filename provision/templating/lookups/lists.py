@@ -1,7 +1,5 @@
 """Lookups that combine lists, for the older ``with_NAME`` loops."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import re

@@ -3,14 +3,13 @@
 A rehearsal neither reads nor writes the passwords of real hosts, but has its own store.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import string
 import threading
 from pathlib import Path
 from typing import Any
+lazy from random import Random
 
 from provision import whole_file
 from provision.errors import TemplateError, did_you_mean
@@ -125,8 +124,6 @@ def _alphabet(chars: Any) -> str:
 
 def _random(length: int, alphabet: str, seed: Any) -> str:
     if seed is not None:
-        from random import Random
-
         source = Random(str(seed))
         return "".join(source.choice(alphabet) for _ in range(length))
     return "".join(secrets.choice(alphabet) for _ in range(length))

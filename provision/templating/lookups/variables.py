@@ -1,7 +1,5 @@
 """Lookups of variables, of hosts and of settings."""
 
-from __future__ import annotations
-
 import re
 from functools import partial
 from typing import Any
@@ -15,6 +13,8 @@ from provision.templating.lazy import finalize
 from provision.templating.lookups.base import Lookup, Request
 from provision.templating.plugins import PLUGINS
 from provision.templating.undefined import UndefinedVariable
+lazy from provision.inventory.model import Group, Host
+lazy from provision.inventory.patterns import Matcher
 
 _NO_DEFAULT = object()
 
@@ -57,9 +57,6 @@ def varnames(request: Request) -> list[Any]:
 
 def inventory_hostnames(request: Request) -> list[Any]:
     """Return the names of the hosts that a pattern selects."""
-    from provision.inventory.model import Group, Host
-    from provision.inventory.patterns import Matcher
-
     request.take()
     hosts: dict[str, Host] = {}
     groups: dict[str, Group] = {}

@@ -6,8 +6,6 @@ CACHE/since/                    a workspace that no other command lists
     KEY.lock
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Iterator, Mapping, Sequence

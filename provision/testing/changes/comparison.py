@@ -1,7 +1,5 @@
 """Turn two records of a host into changes. These functions change nothing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Note which task has touched what, and which values a report must not show."""
 
-from __future__ import annotations
-
 import os
 import re
 import threading
@@ -61,7 +59,6 @@ class Secrets:
 
     def within(self, text: str) -> Secrets:
         """Return only the secrets that a text has, so that no others are stored with it."""
-
         lower_text = text.lower()
 
         def occurring(secrets: set[str]) -> set[str]:

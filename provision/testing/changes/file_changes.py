@@ -1,7 +1,5 @@
 """Compare the files of two records. These functions change nothing."""
 
-from __future__ import annotations
-
 import difflib
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Record the machines around a run of a playbook, and build the report."""
 
-from __future__ import annotations
-
 import fnmatch
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Read the machines of a rehearsal, and store the result for another process."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Unpack a git revision beside the user's checkout, whose files, index and refs stay untouched."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,14 +1,12 @@
 """Find and read molecule.yml, with its base configuration and its variables."""
 
-from __future__ import annotations
-
 import difflib
 import os
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from provision import text_files
 from provision.errors import DataError, Location
@@ -19,7 +17,6 @@ FILE = "molecule.yml"
 _VARIABLE = re.compile(r"\$(?:(\$)|([^\W\d]\w*)|\{([^\W\d]\w*)(?:(:?-)([^}]*))?\})")
 _KINDS = {dict: "a mapping", list: "a list", str: "text", bool: "true or false"}
 
-T = TypeVar("T")
 _STEPS = (
     "check", "cleanup", "converge", "create", "dependency", "destroy", "idempotence", "lint",
     "prepare", "side_effect", "syntax", "test", "verify",
@@ -41,7 +38,7 @@ class Config:
     data: dict[str, Any]
     _read: set[str] = field(default_factory=set)
 
-    def get(self, key: str, default: T) -> T:
+    def get[T](self, key: str, default: T) -> T:
         """Return a setting such as ``verifier.name``, which must have the type of the default."""
         self._read.add(key)
         value: Any = self.data
@@ -58,7 +55,7 @@ class Config:
         lists = (self.get(key, list[Any]()) for key in keys)
         return [*map(str, next(filter(None, lists), ()))]
 
-    def typed(self, name: str, value: Any, default: T) -> T:
+    def typed[T](self, name: str, value: Any, default: T) -> T:
         if value is None:
             return default
         if not isinstance(value, type(default)):

@@ -1,7 +1,5 @@
 """Run platforms on their own images, in containers that are removed with the test's cluster."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

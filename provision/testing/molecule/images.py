@@ -1,7 +1,5 @@
 """Find, pull and build the images of a scenario's platforms, as Molecule's docker plugin does."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
@@ -13,6 +11,10 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import Any
+
+lazy from docker import auth
+lazy from docker.errors import APIError, DockerException
+lazy from requests.exceptions import RequestException
 
 from provision import grouping, processes
 from provision.errors import MachineError, UsageError
@@ -213,9 +215,6 @@ class Images:
 
     def _get(self, name: str, settings: Mapping[str, Any]) -> str | None:
         """Pull an image if necessary. Return why the Engine does not have it, or None."""
-        from docker.errors import APIError, DockerException
-        from requests.exceptions import RequestException
-
         api, platform = self.engine.client.api, settings.get("platform")
         try:
             architecture = self.engine.client.images.get(name).attrs["Architecture"]
@@ -243,8 +242,6 @@ class Images:
 
 def login_for(image: str, registry: Mapping[str, Any]) -> dict[str, Any] | None:
     """Return a platform's credentials if they are for the registry of this image."""
-    from docker import auth
-
     credentials = registry.get("credentials")
     first, slash, _ = image.partition("/")
     host = first if slash and re.search(r"[.:]|^localhost$", first) else auth.INDEX_NAME

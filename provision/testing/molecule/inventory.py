@@ -1,7 +1,5 @@
 """Write a scenario's inventory, in which each platform's name leads to a node and nowhere else."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Choose what each platform of a scenario runs on: its own image, or a Debian release."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

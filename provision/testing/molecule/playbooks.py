@@ -1,7 +1,5 @@
 """Read from a scenario's playbooks which parts of create.yml it needs."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Turn the settings of a scenario into steps, arguments and environment variables."""
 
-from __future__ import annotations
-
 import configparser
 import glob
 import json

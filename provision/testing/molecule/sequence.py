@@ -1,7 +1,5 @@
 """Run the steps of a scenario."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The controller's connection to one Dask worker. Messages keep their order."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import threading

@@ -1,7 +1,5 @@
 """The messages between the controller and Dask workers, including the SSH keys that they need."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import pickle

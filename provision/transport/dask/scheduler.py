@@ -1,7 +1,5 @@
 """Open sessions on the workers of a Dask scheduler."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import platform
@@ -9,17 +7,16 @@ import secrets
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlsplit
+
+lazy from distributed import Client
 
 from provision.errors import UsageError
 from provision.extras import install_command
 from provision.transport.dask import worker
 from provision.transport.dask.link import WorkerLink
 from provision.transport.dask.sessions import DaskSessions
-
-if TYPE_CHECKING:
-    from distributed import Client
 
 CONNECT_TIMEOUT = 10
 """Seconds to wait for the scheduler to answer."""
@@ -120,7 +117,7 @@ def _is_loopback(host: str) -> bool:
 
 def _connect(scheduler: Scheduler, address: str) -> Client:
     try:
-        from distributed import Client, Security
+        from distributed import Client, Security  # noqa: PLC0415 - it may be missing
     except ImportError:
         raise UsageError(
             "--scheduler needs Dask, which is not installed here",

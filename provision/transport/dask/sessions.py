@@ -1,7 +1,5 @@
 """Implement ``session.Sessions`` with the workers of a Dask cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import threading

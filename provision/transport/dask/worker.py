@@ -3,8 +3,6 @@
 Dask's ``Client.run`` calls the functions at the end of this file. The file does not import Dask.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import platform
@@ -35,6 +33,7 @@ from provision.transport.payload import payload
 from provision.transport.pool import SessionPool
 from provision.transport.session import Reply, Session
 from provision.transport.target import Target
+lazy from provision.transport.ssh import SshConnection
 
 CONTROLLER_TIMEOUT = 60.0
 """Seconds without a request for updates after which a controller counts as dead."""
@@ -138,8 +137,6 @@ class Run:
         session.submit(request).add_done_callback(publish_result)
 
     def _connect(self, target: Target) -> Connection:
-        from provision.transport.ssh import SshConnection
-
         with with_access_files(self._access[target]) as hops:
             return SshConnection(target, hops)
 

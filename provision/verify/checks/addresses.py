@@ -1,7 +1,5 @@
 """Check the address that the swarm has for each node, and the restriction of the ports."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

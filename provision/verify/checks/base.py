@@ -5,8 +5,6 @@ nodes through ``ClusterView``, so it works over any connection. Users' own check
 that they need from this module.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ a killed agent as alive for several seconds.
 API: https://developer.hashicorp.com/consul/api-docs
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import time

@@ -3,8 +3,6 @@
 API: https://developer.hashicorp.com/consul/api-docs
 """
 
-from __future__ import annotations
-
 from json import loads
 from typing import Any
 

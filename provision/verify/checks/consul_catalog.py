@@ -5,8 +5,6 @@ of an agent whose name belongs to another ID, and never unlists a server that is
 API: https://developer.hashicorp.com/consul/api-docs/catalog
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Consul reports this only in the agent's log. A difference from the catalog alone
 because an agent needs up to two minutes to correct the catalog after a restore.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

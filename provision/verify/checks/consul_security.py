@@ -1,7 +1,5 @@
 """Checks that Consul refuses clients without a certificate or an ACL token."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from provision.access import ports, repairs

@@ -1,7 +1,5 @@
 """Check that containers work on each node: by reading its settings, and by running one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace

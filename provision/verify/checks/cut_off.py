@@ -1,7 +1,5 @@
 """Find the node that blocked ports have in common, and the command that opens them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Check that the disks with the data of services have room."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ Ending such a state is a choice, and never a repair that a script may run. The c
 report two more: a locked manager, and a node that was drained or paused with plain docker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Describe blocked ports, and write the commands that open them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

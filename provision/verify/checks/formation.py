@@ -1,7 +1,5 @@
 """Recognize and report the parts of a cluster, ``consul`` and ``swarm``, that were never formed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from provision.access import repairs, snapshot

@@ -1,7 +1,5 @@
 """Check the units and files that the roles' options install beside Docker and Consul."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Tell a cluster without a leader from a node that has lost contact with it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 

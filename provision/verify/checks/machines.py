@@ -1,7 +1,5 @@
 """Find the faults of a machine that make it drop out: a hung program, a wrong identity or clock."""
 
-from __future__ import annotations
-
 import shlex
 import statistics
 import time

@@ -1,7 +1,5 @@
 """Name a lack of memory as the cause of a task's end. Swarm reports only the exit status 137."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Read metrics targets and alerts from the cluster's own Prometheus."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any

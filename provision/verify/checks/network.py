@@ -1,7 +1,5 @@
 """Check that the nodes reach each other's ports, and that overlay networks fit the path MTU."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A node whose network agent has failed is still ready in the swarm, and gets tasks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

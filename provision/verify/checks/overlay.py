@@ -4,8 +4,6 @@ A global service runs one task on each node. Each task finds its peers by name, 
 HTTP on which node they run, and fetches a body that fills several packets.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

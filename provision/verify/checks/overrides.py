@@ -1,7 +1,5 @@
 """Find the files that override the settings on which a node's Consul depends."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Each node records what arrives while the others send. The records are read after
 finished, so a busy node makes a measurement slower, but does not change its result.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence

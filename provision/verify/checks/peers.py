@@ -1,7 +1,5 @@
 """Choose which nodes a node tests, so that checks between nodes grow linearly with the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from provision.access.view import ClusterView, Node

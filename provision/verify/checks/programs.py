@@ -1,7 +1,5 @@
 """Find out why Docker or Consul does not start on a node, and whether its disks have room."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping

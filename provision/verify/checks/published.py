@@ -3,8 +3,6 @@
 Each node connects to its own address, so the result does not depend on this machine's network.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

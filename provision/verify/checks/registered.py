@@ -3,8 +3,6 @@
 To add a check, add one line to ``_ENTRIES``. Every command runs its checks in that order.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Flag, auto
 

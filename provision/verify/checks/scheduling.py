@@ -1,7 +1,5 @@
 """Explain why tasks get no node or no address, or are rejected. Waiting does not help them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Check that the users' own services run in the swarm."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Turn the error with which Docker or Consul fails to start into the command that removes it."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Checks of the Docker Swarm, answered by each node's own Engine."""
 
-from __future__ import annotations
-
 import ipaddress
 import secrets
 from collections import Counter

@@ -4,8 +4,6 @@ Tasks change while they are read. So a container counts as a stray only if it ra
 after the manager listed its task as ended, and a task as dead only if it ended before the listing.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

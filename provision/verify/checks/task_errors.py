@@ -1,7 +1,5 @@
 """Explain why a service's tasks fail, with what the node of the last one knows about it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

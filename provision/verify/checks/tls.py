@@ -1,7 +1,5 @@
 """Check the Docker Engine's TLS server certificate and its swarm node certificate."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

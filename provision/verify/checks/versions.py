@@ -1,7 +1,5 @@
 """Checks that nodes run the same versions. Nodes that do not answer are left to other checks."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

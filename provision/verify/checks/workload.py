@@ -5,8 +5,6 @@ registry is needed. Tasks find each other through DNS round robin, because virtu
 with IPVS.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections import Counter
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Fail tests with a check's findings instead of a traceback."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

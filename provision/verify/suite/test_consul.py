@@ -1,7 +1,5 @@
 """Consul runs on each node, and all agents form one healthy cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Each node runs a Docker Engine that survives a reboot."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

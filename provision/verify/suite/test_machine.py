@@ -1,7 +1,5 @@
 """Check each node's host name, systemd state, address, clock and free disk space, and the ports."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The nodes form one Docker Swarm that runs its services and connects their containers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from provision.access.view import ClusterView

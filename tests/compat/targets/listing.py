@@ -3,8 +3,6 @@
 A line of a list is ``NAME`` for a target that passes, or ``NAME | KIND | PLACE | REASON``.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@ As under ansible-test, the node is both the controller and ``testhost``, and roo
 localhost over SSH. The only servers that a target can reach are those of Debian and PyPI.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import socket

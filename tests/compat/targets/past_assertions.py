@@ -5,8 +5,6 @@ that fails is printed after the word DIFFERS, to the descriptor 9 if the target'
 Secrets get the placeholder of ansible-core.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 It uses an overlay of this machine's files, which is discarded afterwards.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Write the shell script that runs a target as `ansible-test integration` does."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Download the targets, and select those that can run here."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Each file has a tuple ``DIFFERENCES``. `make docs` writes them to docs/reference/compatibility.md.
 """
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 

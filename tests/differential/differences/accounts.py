@@ -1,7 +1,5 @@
 """The deliberate differences of user and group."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import PurePath

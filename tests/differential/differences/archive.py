@@ -1,7 +1,5 @@
 """The deliberate differences of archive."""
 
-from __future__ import annotations
-
 import fnmatch
 from dataclasses import replace
 from errno import ELOOP, ENOENT, ENOTDIR

@@ -1,7 +1,5 @@
 """The deliberate differences of authorized_key."""
 
-from __future__ import annotations
-
 import re
 from pathlib import PurePath
 from typing import Any

@@ -3,8 +3,6 @@
 ``explains`` receives the files, and one `Setting` from each tool.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The deliberate differences of the consul_* modules."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The deliberate differences of cron."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Deliberate differences of the modules for containers, volumes, networks and images."""
 
-from __future__ import annotations
-
 from tests.differential.comparison import Difference, Example
 from tests.differential.kept_container import NAME, comparison, reasons_to_keep
 

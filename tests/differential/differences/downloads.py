@@ -1,7 +1,5 @@
 """The deliberate differences of get_url and uri."""
 
-from __future__ import annotations
-
 from tests.differential.comparison import Difference, Example
 
 

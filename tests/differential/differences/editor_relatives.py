@@ -1,7 +1,5 @@
 """Deliberate differences of assemble, known_hosts and sysctl. Each example edits ``f``."""
 
-from __future__ import annotations
-
 from tests.differential.comparison import Difference, Example
 from tests.differential.edited_files import (
     content_of,

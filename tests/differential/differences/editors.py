@@ -1,7 +1,5 @@
 """Deliberate differences of the modules that edit text. Each example edits the path ``f``."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Deliberate differences of ini_file. Each example edits the path ``f``."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

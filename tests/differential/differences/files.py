@@ -4,8 +4,6 @@ Several of them can meet in one example. So a function here only recognizes the 
 behavior, and `_predicted` checks all that provision did against `expected_files`.
 """
 
-from __future__ import annotations
-
 import functools
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Deliberate differences of find and stat. ``@/`` is the test's folder."""
 
-from __future__ import annotations
-
 import fnmatch
 import posixpath
 import re

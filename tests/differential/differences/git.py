@@ -1,7 +1,5 @@
 """The deliberate differences of git."""
 
-from __future__ import annotations
-
 from tests.differential.comparison import Difference, Example
 
 

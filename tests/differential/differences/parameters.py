@@ -5,8 +5,6 @@ function that returns the reference's arguments for any input. It rewrites the i
 provision promises to read, and the reference must then agree.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple

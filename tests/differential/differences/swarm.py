@@ -1,7 +1,5 @@
 """The deliberate differences of the modules for a swarm's services, secrets and configs."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import replace

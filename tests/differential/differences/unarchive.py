@@ -5,8 +5,6 @@ then returns the aspects in which the reference deviates for its reason: `_ALL`,
 `_CHANGED`, `_SECOND`, or those of certain paths. No other aspect may differ.
 """
 
-from __future__ import annotations
-
 from fnmatch import fnmatch
 
 from tests.differential.archive_inputs import Unpacking

@@ -1,7 +1,5 @@
 """One repository goes through a rehearsal, the CI job, its servers and the drift job."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

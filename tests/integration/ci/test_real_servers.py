@@ -3,8 +3,6 @@
 The tests only ask the kernel for routes, so they send nothing to these addresses.
 """
 
-from __future__ import annotations
-
 import os
 import uuid
 

@@ -1,7 +1,5 @@
 """Run `provision test` on real nodes."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Create a cluster with the command line, as a user does."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import uuid

@@ -1,7 +1,5 @@
 """Compare a command with its dry run on container nodes. This needs neither SSH nor a workspace."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Search processes and files for a cluster's secrets."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import threading

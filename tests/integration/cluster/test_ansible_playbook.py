@@ -1,7 +1,5 @@
 """Bootstrap and monitor a cluster by running the shipped playbooks with ansible-playbook."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

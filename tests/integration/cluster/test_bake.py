@@ -1,7 +1,5 @@
 """Test that `up` installs Docker and Consul once and creates every node from the result."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

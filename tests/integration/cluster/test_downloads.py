@@ -1,7 +1,5 @@
 """`up` downloads nothing if it has nothing to change."""
 
-from __future__ import annotations
-
 import uuid
 from pathlib import Path
 

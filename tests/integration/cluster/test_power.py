@@ -1,7 +1,5 @@
 """Stop, start and resize a whole cluster, with its data."""
 
-from __future__ import annotations
-
 import json
 
 import docker

@@ -1,7 +1,5 @@
 """Use one real node through provision.api and the pytest plugin."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -3,8 +3,6 @@
 The tests share one cluster and depend on their order. test_main_job.py has the short version.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Failures of a real restic repository are explained."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """A restore drill runs the services of existing servers, and they reach nothing outside it."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import json

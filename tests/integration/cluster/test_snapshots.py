@@ -1,7 +1,5 @@
 """Save and restore a swarm of container nodes, also with interruptions."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

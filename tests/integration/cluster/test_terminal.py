@@ -4,8 +4,6 @@ Each long step is first interrupted with Ctrl-C. The tests share a cluster and d
 order.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import uuid

@@ -1,7 +1,5 @@
 """This version takes over a cluster from an earlier release."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

@@ -1,7 +1,5 @@
 """Run the cases of tests/compat that need a whole system on a real node, over SSH."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

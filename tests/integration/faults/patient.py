@@ -1,7 +1,5 @@
 """A cluster that gets a fault, and whose reports are then followed to the letter."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

@@ -4,8 +4,6 @@ The tests share one cluster. `make soak` causes the same faults for longer, whil
 services run.
 """
 
-from __future__ import annotations
-
 import json
 import uuid
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Provide fixtures for the machine tests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import docker

@@ -1,7 +1,5 @@
 """Create, restart, damage, repair and remove nodes on a real Docker Engine."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Test which containers, volumes and networks a cluster owns on a real Docker Engine."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Create and verify a cluster as a user who is not root, but can access the Docker Engine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

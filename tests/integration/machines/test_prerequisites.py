@@ -3,8 +3,6 @@
 The tests share the node and depend on their order.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import subprocess

@@ -3,8 +3,6 @@
 This machine has no route to the network of its containers, as with Docker Desktop.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

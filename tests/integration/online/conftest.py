@@ -4,8 +4,6 @@ A registry serves debian:bookworm, and an HTTPS server serves Docker's packages 
 releases. Both use the real protocols. The Debian image trusts the server's certificate authority.
 """
 
-from __future__ import annotations
-
 import json
 import ssl
 import threading

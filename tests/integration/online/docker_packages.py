@@ -4,8 +4,6 @@ Docker's repository is not reachable everywhere, and Debian's releases have olde
 programs run with Debian 12's libc.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import shutil

@@ -3,8 +3,6 @@
 Results are kept between runs in provision's cache folder.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Run a registry that serves ``debian:bookworm``, as Docker Hub does."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

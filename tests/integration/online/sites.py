@@ -1,7 +1,5 @@
 """Build local stand-ins for download.docker.com and releases.hashicorp.com."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import subprocess

@@ -4,8 +4,6 @@ The releases are scripts that only print a version. The tests share two nodes, a
 gets Consul halfway through.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import ssl

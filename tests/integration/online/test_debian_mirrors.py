@@ -1,7 +1,5 @@
 """Build node images and download Debian's Consul with small, signed, local repositories."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 The tests share two nodes, and the first one gets Docker halfway through, the second at the end.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import shlex

@@ -3,8 +3,6 @@
 Debian's image comes from a registry, Docker from Docker's repository, and Consul from HashiCorp.
 """
 
-from __future__ import annotations
-
 import re
 
 import docker

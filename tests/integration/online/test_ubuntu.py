@@ -1,7 +1,5 @@
 """Build and boot a node for Ubuntu 24.04. An adapted Debian image stands for its base image."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 import uuid

@@ -1,7 +1,5 @@
 """Test that killing the controller ends its programs, and the next run runs pending handlers."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

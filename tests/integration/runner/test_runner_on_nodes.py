@@ -1,7 +1,5 @@
 """Run playbooks over SSH on a real node: sessions, facts, become, timeouts and live output."""
 
-from __future__ import annotations
-
 import json
 import textwrap
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Find the collection provision.cluster in each distribution, from outside the checkout."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

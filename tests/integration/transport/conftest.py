@@ -1,7 +1,5 @@
 """Create accounts on the node, and a session pool that connects to them."""
 
-from __future__ import annotations
-
 import dataclasses
 import shlex
 from collections.abc import Callable, Iterator

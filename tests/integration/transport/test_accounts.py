@@ -1,7 +1,5 @@
 """Test sessions as other users, and where the agent's code is stored."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Test the errors for sessions that cannot be opened."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Test requests, file transfers, timeouts and the end of sessions with a real node."""
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import json

@@ -3,8 +3,6 @@
 The program comes from Debian unstable, and needs the libc of Debian 13.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import subprocess
 from collections.abc import Iterator

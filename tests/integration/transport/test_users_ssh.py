@@ -1,7 +1,5 @@
 """Test that provision reaches a host whenever the user's ``ssh`` does."""
 
-from __future__ import annotations
-
 import base64
 import dataclasses
 import json

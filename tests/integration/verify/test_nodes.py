@@ -1,7 +1,5 @@
 """Test how checks run commands and requests on real nodes through agent sessions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any

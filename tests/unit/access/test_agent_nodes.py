@@ -1,7 +1,5 @@
 """Test how checks run commands on nodes, including slow and unreachable ones."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

@@ -1,7 +1,5 @@
 """One reader asks for the swarm's services, nodes and tasks."""
 
-from __future__ import annotations
-
 import ast
 import re
 from dataclasses import FrozenInstanceError

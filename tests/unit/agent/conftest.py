@@ -1,7 +1,5 @@
 """Run a real agent in a subprocess, with extra modules for these tests."""
 
-from __future__ import annotations
-
 import io
 import subprocess
 import sys

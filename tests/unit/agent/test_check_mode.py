@@ -1,7 +1,5 @@
 """Test the values that the agent adds to results in check mode."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

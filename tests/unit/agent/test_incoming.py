@@ -1,7 +1,5 @@
 """Large content is hashed and written as it arrives. It replaces a file only once complete."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import threading

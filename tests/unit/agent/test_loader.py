@@ -1,7 +1,5 @@
 """The loader stores payloads in a cache on the node."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,7 +1,5 @@
 """A playbook's task ends by itself if the connection is lost, and no other one starts."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

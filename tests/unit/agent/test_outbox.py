@@ -1,7 +1,5 @@
 """The outbox batches frames that can wait, and sends them within a short time."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The agent only uses functions of Python 3.7. Its syntax is checked in test_payload."""
 
-from __future__ import annotations
-
 import ast
 import subprocess
 import sys

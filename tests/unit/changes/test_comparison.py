@@ -1,7 +1,5 @@
 """Two records give the changes that count, and no others."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.agent.record.files import File

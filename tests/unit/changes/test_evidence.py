@@ -1,7 +1,5 @@
 """A run tells which task has touched a file, and which values are secret."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The agent lists files, and keeps the content of those that not everybody can read."""
 
-from __future__ import annotations
-
 import os
 import time
 

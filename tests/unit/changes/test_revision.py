@@ -1,7 +1,5 @@
 """A revision is unpacked beside the checkout, which stays as it is."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a machine's record makes of the output of its programs."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.agent.record import system

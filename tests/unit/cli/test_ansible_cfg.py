@@ -1,7 +1,5 @@
 """ansible.cfg and Ansible's environment variables."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Invalid input is refused with a hint, before anything is changed."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

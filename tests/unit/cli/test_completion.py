@@ -1,7 +1,5 @@
 """The shell completes commands, clusters, and nodes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

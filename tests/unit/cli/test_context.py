@@ -1,7 +1,5 @@
 """Options have priority over environment variables, at every position on the command line."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -1,12 +1,11 @@
 """Every command that changes a cluster goes through the gate."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from pathlib import Path
 from pkgutil import walk_packages
 
 import pytest
+from provision.old_names.steps import carry_out, function_step
 
 from provision.cli.app import run
 from provision.cluster.commands.sharing.exporting import export
@@ -15,7 +14,6 @@ from provision.cluster.model.changes import Effect
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import Reach
 from provision.errors import UsageError
-from provision.old_names.steps import carry_out, function_step
 from tests.dry_runs import CHANGING, COMMANDS, EXEMPT
 from tests.unit.cli.test_other_project import create
 

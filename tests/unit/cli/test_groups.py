@@ -1,7 +1,5 @@
 """Every command has help, and commands are imported only when they run."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Help is written for a first reading, and its examples are valid command lines."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import shlex

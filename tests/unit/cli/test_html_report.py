@@ -1,7 +1,5 @@
 """The option --html of several commands."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

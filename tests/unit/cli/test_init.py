@@ -1,7 +1,5 @@
 """``provision init`` writes the files of a project."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 import subprocess

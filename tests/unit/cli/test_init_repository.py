@@ -1,7 +1,5 @@
 """``provision init`` prepares an existing Ansible repository for rehearsals."""
 
-from __future__ import annotations
-
 import textwrap
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`provision explain` shows every place that sets a variable."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Every command that lists something has --json, and then prints only JSON."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The output for 30 nodes fits on one screen, and shows the nodes that differ."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import replace

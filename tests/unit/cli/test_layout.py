@@ -1,7 +1,5 @@
 """On a terminal, tables and text fit without broken words. Other output is not wrapped."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Progress on a terminal stays visible, and erases only itself."""
 
-from __future__ import annotations
-
 import sys
 
 from provision.errors import EXIT_ABORTED

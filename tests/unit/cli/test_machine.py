@@ -1,7 +1,5 @@
 """docker-machine's command lines are accepted, or refused with the reason."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

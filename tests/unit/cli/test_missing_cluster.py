@@ -1,7 +1,5 @@
 """The error for a missing cluster says its name, why it was selected, and how to create it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Destructive commands need confirmation."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

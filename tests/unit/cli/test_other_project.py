@@ -1,7 +1,5 @@
 """Two projects that use the same cluster name do not harm each other's cluster."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

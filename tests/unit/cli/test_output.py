@@ -1,7 +1,5 @@
 """Test the commands that provision suggests running next."""
 
-from __future__ import annotations
-
 import click
 import pytest
 

@@ -1,7 +1,5 @@
 """A CI job with `provision play` does not pass silently if it does nothing."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Passwords and variables are prompted for at a terminal. Passwords are not echoed."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

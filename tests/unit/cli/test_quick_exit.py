@@ -1,7 +1,5 @@
 """The installed program skips Python's teardown, but only after everything else has finished."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A test gets the roles and collections that its project requires, and keeps those that it has."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """``provision run`` prints results in the format of ``ansible``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

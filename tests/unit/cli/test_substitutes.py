@@ -1,7 +1,5 @@
 """Substitutes replace everything that is encrypted in a rehearsal, and nowhere else."""
 
-from __future__ import annotations
-
 import textwrap
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`provision play --syntax-check` reports all mistakes that can be found without a host."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`provision test` refuses bad input before it creates anything, and avoids existing machines."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

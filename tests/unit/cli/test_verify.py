@@ -1,7 +1,5 @@
 """`provision verify` explains failures briefly and names the command that repairs them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

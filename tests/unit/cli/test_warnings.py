@@ -1,7 +1,5 @@
 """The commands in warnings apply to the cluster that the warning is about."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

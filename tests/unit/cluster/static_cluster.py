@@ -1,7 +1,5 @@
 """Create test clusters with the static driver, so that no real machines are needed."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

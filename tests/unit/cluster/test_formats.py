@@ -1,7 +1,5 @@
 """Stored formats: the files of every release open whole, and a new layout has a new number."""
 
-from __future__ import annotations
-
 import dataclasses
 import io
 import json

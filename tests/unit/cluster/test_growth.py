@@ -1,7 +1,5 @@
 """Commands do not read or write the whole cluster once per node."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import Mock, patch
 

@@ -1,7 +1,5 @@
 """Playbooks on a cluster do not wait for the import of its driver."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from provision.cluster import cluster as module

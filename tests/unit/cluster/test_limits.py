@@ -1,7 +1,5 @@
 """The limits of a cluster are checked before the work per node, and count the user's machines."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

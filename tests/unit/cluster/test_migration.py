@@ -1,7 +1,5 @@
 """Clusters of formats 1 and 2 keep their machines, addresses, roles and settings in format 3."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The files of a cluster: its inventory, its secrets, and errors for damaged files."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

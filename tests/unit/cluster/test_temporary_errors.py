@@ -1,7 +1,5 @@
 """Requests are retried after temporary errors, such as elections and busy nodes."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

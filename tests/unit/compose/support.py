@@ -1,7 +1,5 @@
 """Load compose files from strings. A dict provides the files that they refer to."""
 
-from __future__ import annotations
-
 from provision.compose import Source, load_stack
 from provision.errors import DataError
 

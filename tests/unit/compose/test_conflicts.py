@@ -1,7 +1,5 @@
 """Refuse a stack that a swarm would refuse, and no other."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.compose import Stack

@@ -1,7 +1,5 @@
 """Invalid compose files are refused with the line and column, and never with a traceback."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 from hypothesis import given

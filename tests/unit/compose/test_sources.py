@@ -1,7 +1,5 @@
 """Relative paths start at the folder of the first file, and no stack changes silently."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.agent.docker.stack_specs import keep_earlier_sources

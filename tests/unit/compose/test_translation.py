@@ -1,7 +1,5 @@
 """Each key of a compose file is translated into the right field of the Engine's API."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

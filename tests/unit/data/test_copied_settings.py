@@ -1,7 +1,5 @@
 """A copy of a cluster gets no setting that leads to the original."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 from provision.data.copied_settings import for_copy, for_drill

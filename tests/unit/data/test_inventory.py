@@ -1,7 +1,5 @@
 """What a backup saves, leaves out or misses, and which backups expire."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Where a move or a restore puts data, and which services stop for it."""
 
-from __future__ import annotations
-
 from dataclasses import asdict
 
 import pytest

@@ -1,7 +1,5 @@
 """The precedence of inventory variables, and changes during a run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

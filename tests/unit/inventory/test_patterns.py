@@ -1,7 +1,5 @@
 """Host patterns and --limit."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Any host list, range, script output, or -e option returns a value or raises a clear error."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 import tracemalloc

@@ -1,7 +1,5 @@
 """Inventory sources: INI, YAML, folders, scripts, and lists of hosts."""
 
-from __future__ import annotations
-
 import json
 import textwrap
 from pathlib import Path

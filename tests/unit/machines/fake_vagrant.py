@@ -4,8 +4,6 @@ Unit tests cannot create VMs; `make test-vm` tests the real commands. The script
 calls, and read their answers from a file.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

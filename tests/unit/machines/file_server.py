@@ -1,7 +1,5 @@
 """An HTTP server on the loopback interface that supports ranges and can drop connections."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import http.server

@@ -1,7 +1,5 @@
 """List node images, and remove unused ones."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Convert masks of Linux capabilities."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

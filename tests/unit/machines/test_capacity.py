@@ -1,7 +1,5 @@
 """A host that is too small gets advice that works."""
 
-from __future__ import annotations
-
 import re
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Find the host's Debian mirror in apt's configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import date
 from pathlib import Path

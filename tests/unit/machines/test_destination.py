@@ -1,7 +1,5 @@
 """Destinations are read as ssh reads them, and never become options or commands."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.errors import UsageError

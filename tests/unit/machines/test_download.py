@@ -1,7 +1,5 @@
 """Download files into the cache from a server that drops connections."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 

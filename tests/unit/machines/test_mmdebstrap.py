@@ -1,7 +1,5 @@
 """Build a root file system with a script that replaces mmdebstrap."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The proxies that nodes use. Their passwords never appear in command lines or images."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

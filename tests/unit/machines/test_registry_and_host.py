@@ -1,7 +1,5 @@
 """Choose a machine driver, and check this machine's prerequisites."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import socket

@@ -1,7 +1,5 @@
 """Check whether an SSH server answers, with sockets on the loopback interface."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

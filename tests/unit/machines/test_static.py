@@ -1,7 +1,5 @@
 """Existing servers: their host keys are pinned, and they are never destroyed."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

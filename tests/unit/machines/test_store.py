@@ -1,7 +1,5 @@
 """The files in a cluster's directory: atomic, private, and readable by OpenSSH."""
 
-from __future__ import annotations
-
 import os
 import re
 import stat

@@ -1,7 +1,5 @@
 """Choose subnets that do not overlap with other networks."""
 
-from __future__ import annotations
-
 import ipaddress
 
 import pytest

@@ -1,7 +1,5 @@
 """Ubuntu's releases, mirrors and recipes, against local servers."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A small catalog, and functions that write and load playbooks."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Arguments that are written as text. The expected values are those of Ansible's parser."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Use the shipped roles and playbooks as the collection provision.cluster."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from unittest.mock import Mock

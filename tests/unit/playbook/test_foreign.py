@@ -1,7 +1,5 @@
 """Modules that are not part of provision: how they are found, and errors if they cannot run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

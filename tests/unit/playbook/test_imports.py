@@ -1,7 +1,5 @@
 """Imports of task files and playbooks, and the settings that included tasks inherit."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.errors import PlaybookError

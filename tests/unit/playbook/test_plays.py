@@ -1,7 +1,5 @@
 """Plays: their keywords, sections, and errors."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Loading any file returns a Playbook or raises PlaybookError."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Roles: their files, variables, dependencies, and argument specs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

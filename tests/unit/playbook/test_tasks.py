@@ -1,7 +1,5 @@
 """Tasks and blocks: their modules, arguments, keywords, and errors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Build runs from events, and write to a string as if it were a terminal."""
 
-from __future__ import annotations
-
 import io
 import itertools
 from typing import Any

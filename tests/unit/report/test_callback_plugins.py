@@ -1,7 +1,5 @@
 """Callback plugins without ansible-core. The compatibility cases test them with ansible-core."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Each form of a report of changes has the same result, and treats a node's text as text."""
 
-from __future__ import annotations
-
 from provision.report import changes
 from provision.report.changes import Change, ChangeReport
 from provision.report.html_page import page

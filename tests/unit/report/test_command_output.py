@@ -1,7 +1,5 @@
 """Test how commands show their phases and the playbooks that they run."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable

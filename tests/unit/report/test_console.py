@@ -1,7 +1,5 @@
 """Consoles on terminals and on other streams."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The web page that --html writes."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from html.parser import HTMLParser

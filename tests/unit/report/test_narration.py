@@ -1,7 +1,5 @@
 """The lines that are printed for the events of a run."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Test the timing reports for tasks, hosts and plays."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

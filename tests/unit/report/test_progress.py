@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from provision.report.progress import Progress
 from provision.runner.events import (
     HostFinished,

@@ -1,7 +1,5 @@
 """Reports in files and for CI systems."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """Run some tasks of a shipped role with its variables, and with given answers of the nodes."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 A running cluster gets TLS and ACLs in stages. Nodes of consecutive stages can communicate.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The programs with which the consul role reads an existing Consul and compares configurations."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The proxy for containers serves only clients on its own node."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

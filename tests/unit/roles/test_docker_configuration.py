@@ -3,8 +3,6 @@
 The node is a folder. Its systemctl, journalctl and dockerd are scripts, and no others are in reach.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """The program metrics-gate, which serves a node's metrics."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

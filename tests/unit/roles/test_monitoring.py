@@ -1,7 +1,5 @@
 """The files that roles write for monitoring, and the settings that the monitoring role rejects."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

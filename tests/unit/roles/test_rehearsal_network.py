@@ -3,8 +3,6 @@
 The machines, a container and the outside world are network namespaces without a link to this host.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

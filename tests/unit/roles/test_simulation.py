@@ -1,7 +1,5 @@
 """The program that simulates a kernel on the container machines of a rehearsal."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import re

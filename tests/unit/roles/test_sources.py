@@ -3,8 +3,6 @@
 The answer of the download site is given, so these tests send no request.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

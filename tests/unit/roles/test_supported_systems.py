@@ -1,7 +1,5 @@
 """The systems on which the roles install Docker and Consul."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

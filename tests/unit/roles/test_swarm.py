@@ -1,7 +1,5 @@
 """Logic of the swarm role that can be tested without nodes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The format of swarm-inventory.json, in which the role swarm records what an inventory has set."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Run small playbooks in this process, and record their events."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

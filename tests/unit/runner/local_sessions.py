@@ -1,7 +1,5 @@
 """Sessions without a network, which run real modules in this process."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import traceback

@@ -1,7 +1,5 @@
 """PROVISION_AS_ANSIBLE turns off tolerances that apply without it."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """The catalog imports modules on demand, even if several threads request them at once."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

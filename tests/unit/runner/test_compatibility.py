@@ -1,7 +1,5 @@
 """Regression tests for differences from ansible-core 2.19 that tests/compat found."""
 
-from __future__ import annotations
-
 import tarfile
 
 import pytest

@@ -1,7 +1,5 @@
 """Facts are cached in files or by a cache plugin."""
 
-from __future__ import annotations
-
 import os
 from datetime import date
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The number of function calls grows linearly with the size of the input."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Events contain no secrets, but registered results do."""
 
-from __future__ import annotations
-
 import json
 import os
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Nothing that can change during a run is computed only once."""
 
-from __future__ import annotations
-
 from provision.runner.events import Warned
 from tests.unit.runner.harness import Project
 

@@ -1,7 +1,5 @@
 """The disk cache of templates changes no result, holds no secret, and trusts only its own files."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

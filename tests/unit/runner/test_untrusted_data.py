@@ -1,7 +1,5 @@
 """Data from a node cannot control the controller, and is never evaluated."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

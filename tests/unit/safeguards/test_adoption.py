@@ -1,7 +1,5 @@
 """No command makes an existing server a node before the user has agreed to it."""
 
-from __future__ import annotations
-
 import io
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A backup has the data of one moment, and retention deletes only what it may."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import threading
@@ -9,6 +7,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+from provision.old_names.steps import carry_out
 
 from provision.access.homes import Homes
 from provision.cluster.nodes.data import archives
@@ -17,7 +16,6 @@ from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import SwarmOperation
 from provision.data.contents import Backup
 from provision.errors import MachineError
-from provision.old_names.steps import carry_out
 from tests.simulator.lab import DB
 
 pytestmark = pytest.mark.usefixtures("repository")

@@ -3,8 +3,6 @@
 The simulator raises the exception that a user would see as "provision has a bug".
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

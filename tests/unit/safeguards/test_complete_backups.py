@@ -1,7 +1,5 @@
 """A backup that succeeds has all written data and exposes no secret. A restore checks it first."""
 
-from __future__ import annotations
-
 import io
 import json
 import tarfile

@@ -1,7 +1,5 @@
 """A loss needs --delete-volumes with and without a terminal, and a stated disruption nothing."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

@@ -3,8 +3,6 @@
 Only the lack of consent is no reason to refuse a dry run, so the commands here have it.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import tarfile

@@ -1,7 +1,5 @@
 """A dump fails alone, and never outlives its backup. Local processes stand for ssh and Docker."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """A service keeps its files when an edit makes its volume read-only, or takes it out of memory."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.homes import Copy

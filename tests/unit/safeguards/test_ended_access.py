@@ -1,7 +1,5 @@
 """A person keeps no key, port or secret once the access has ended, in whichever way."""
 
-from __future__ import annotations
-
 import shutil
 from types import SimpleNamespace
 

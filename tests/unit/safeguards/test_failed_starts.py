@@ -1,7 +1,5 @@
 """A rebuild whose services do not start leaves a usable cluster, and restores nothing twice."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.cluster.executor import unfinished

@@ -1,7 +1,5 @@
 """With one rule of a planner disabled, the final look notices the loss, and says where it is."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulator.lab import DB

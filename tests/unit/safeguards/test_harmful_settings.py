@@ -1,7 +1,5 @@
 """A setting that would do harm is applied safely or refused. Running stacks keep their tasks."""
 
-from __future__ import annotations
-
 import subprocess
 from contextlib import contextmanager
 from pathlib import Path

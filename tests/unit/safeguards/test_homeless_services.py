@@ -1,7 +1,5 @@
 """No command lets a service without a home start on empty volumes, unless the user says so."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """A deployment never starts a service away from its data, or twice on it."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.homes import has_home

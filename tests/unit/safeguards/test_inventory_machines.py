@@ -1,7 +1,5 @@
 """No edit of an inventory deletes the data of its machines."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Nodes export the time of the last complete backup, and the workspace knows its repositories."""
 
-from __future__ import annotations
-
 import os
 import runpy
 import shutil

@@ -1,7 +1,5 @@
 """Commands name what they stop and delete, even if it appears after their plan."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

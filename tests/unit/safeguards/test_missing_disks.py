@@ -1,7 +1,5 @@
 """Data that was there and is gone fails `status`, and no backup takes the place of its last one."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from datetime import UTC, datetime, timedelta

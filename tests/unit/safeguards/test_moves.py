@@ -1,7 +1,5 @@
 """Services change their home with all their data, or not at all."""
 
-from __future__ import annotations
-
 import fcntl
 import time
 

@@ -1,15 +1,13 @@
 """A machine is destroyed only when its data is safe, or the user has given it up."""
 
-from __future__ import annotations
-
 import pytest
+from provision.old_names.nodes import remove
 
 from provision.access.homes import constraints
 from provision.cluster.commands.replace import replace
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.steps.operation import Operation
 from provision.errors import UsageError
-from provision.old_names.nodes import remove
 from provision.report.command_output import CommandOutput
 from tests.simulator.lab import DB
 from tests.simulator.swarm import refusal

@@ -1,7 +1,5 @@
 """Commands that conflict wait for each other, and none runs an outdated plan."""
 
-from __future__ import annotations
-
 import os
 import threading
 from contextlib import contextmanager
@@ -9,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from provision.old_names.steps import function_step
 
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
@@ -19,7 +18,6 @@ from provision.cluster.model.changes import Effect
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import Reach
 from provision.errors import MachineError, Unreachable, UsageError
-from provision.old_names.steps import function_step
 from provision.transport.pool import SessionPool
 from provision.verify.checks.programs import Trouble
 from tests.simulator.swarm import refusal

@@ -1,7 +1,5 @@
 """Only the workspace that owns a cluster changes or removes it, with one command at a time."""
 
-from __future__ import annotations
-
 import json
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """The machines of a rehearsal follow its inventory, and no edit or command loses a plain one."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A new image runs its own program, although the earlier one has copied itself into a volume."""
 
-from __future__ import annotations
-
 import pytest
 
 BLOG = {"volumes": ["uploads:/html/uploads"], "environment": {"CLOSES_FILES": "yes"}}

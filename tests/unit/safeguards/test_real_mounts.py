@@ -1,7 +1,5 @@
 """Data is what the containers really mount, whatever the files say."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """`test` and `up --create` stay away from the servers that a project names."""
 
-from __future__ import annotations
-
 import os
 import socket
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A rebuild uses only unused machines, and no service starts before its data is back."""
 
-from __future__ import annotations
-
 import io
 import re
 import zipfile

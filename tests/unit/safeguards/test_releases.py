@@ -1,7 +1,5 @@
 """Rollbacks return to what has worked, and nothing that they need is deleted."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A renamed service gets all that its former self has stored, also by way of a hint."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

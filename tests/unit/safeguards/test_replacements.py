@@ -1,7 +1,5 @@
 """A replaced node keeps its folders, homes and builds, and its copy survives every failure."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

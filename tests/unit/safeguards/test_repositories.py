@@ -1,7 +1,5 @@
 """Locks, failing servers and variables, with the real restic that comes first in the PATH."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -1,7 +1,5 @@
 """Tasks keep their data while Docker restarts, and while the swarm or Consul is restored."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A restore drill starts nothing before its isolation, changes nothing, and leaves nothing."""
 
-from __future__ import annotations
-
 import ipaddress
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Nodes that return to the swarm get their labels and homes, and pinned services are released."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """A snapshot is whole or absent, and a restore discards data only if it can bring the old back."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

@@ -1,7 +1,5 @@
 """All commands agree on what is data on a node. One table of sources tests each of them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from types import SimpleNamespace
 

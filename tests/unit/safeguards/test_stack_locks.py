@@ -1,7 +1,5 @@
 """One command at a time changes a stack, and only the lock of a dead one is taken over."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 

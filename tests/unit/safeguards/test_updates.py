@@ -1,7 +1,5 @@
 """An edit abandons data or gives it a second writer only if the user says so."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

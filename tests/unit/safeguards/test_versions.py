@@ -1,7 +1,5 @@
 """Only a deployment changes the image that runs."""
 
-from __future__ import annotations
-
 import base64
 import json
 

@@ -1,7 +1,5 @@
 """The soak test's plan contains only possible operations, for any seed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

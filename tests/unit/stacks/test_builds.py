@@ -1,7 +1,5 @@
 """Choose a builder, and give it build arguments without secrets in the process's arguments."""
 
-from __future__ import annotations
-
 import os
 from contextlib import nullcontext
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`provision docker` passes arguments, input, and the exit code to and from the real client."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

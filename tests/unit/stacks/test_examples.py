@@ -1,7 +1,5 @@
 """The prerequisites of the example stacks."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Which files the final look reports as out of every task's sight."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.stacks.final_look import Sight, abandoned, ignored, out_of_reach, without_leaving

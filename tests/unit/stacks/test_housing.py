@@ -1,7 +1,5 @@
 """Which data needs a home, and which node becomes it."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access import repairs

@@ -1,7 +1,5 @@
 """Which files a plan names because its tasks may no longer see them."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.homes import constraint

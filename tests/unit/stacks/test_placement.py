@@ -1,7 +1,5 @@
 """Which services get, keep, follow or lose a home, and what a plan says about it."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.homes import Home, constraint, constraints

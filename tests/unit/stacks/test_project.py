@@ -1,7 +1,5 @@
 """`deploy stack` finds its files and variables, and reports mistakes before it contacts a node."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Whether a mounted path of a project is data on the nodes, or files that are sent along."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.usage import Usage

@@ -1,7 +1,5 @@
 """The steps of a deployment, a rollback and a pruning, and the images that services get."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A deployment succeeds only if its published ports accept connections."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which anonymous volumes a deployment keeps, and which options an existing volume has."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.homes import KEPT_SOURCES, kept_sources

@@ -1,7 +1,5 @@
 """Which service continues which one, and which services may write to the same data."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.usage import Usage

@@ -1,7 +1,5 @@
 """The shortcuts leave ansible-core alone where its private names have changed."""
 
-from __future__ import annotations
-
 import inspect
 import sys
 from collections import OrderedDict

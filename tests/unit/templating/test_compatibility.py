@@ -2,8 +2,6 @@
 
 # ruff: noqa: E501 - one case per line
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

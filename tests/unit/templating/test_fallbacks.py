@@ -3,8 +3,6 @@
 tests/compat/test_cases.py compares their results with those of the real collections.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 

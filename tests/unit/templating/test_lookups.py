@@ -1,7 +1,5 @@
 """The password, template, ini and url lookups honor their options."""
 
-from __future__ import annotations
-
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, HTTPServer

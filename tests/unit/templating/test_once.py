@@ -1,7 +1,5 @@
 """A value that several threads need is computed once."""
 
-from __future__ import annotations
-
 import threading
 
 from provision.templating.once import once

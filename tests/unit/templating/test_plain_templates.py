@@ -1,7 +1,5 @@
 """Simple templates have the same result with and without Jinja."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 The cases with ansible-core are in tests/compat/cases/foreign.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

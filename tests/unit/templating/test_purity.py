@@ -1,7 +1,5 @@
 """Only what depends on nothing but variables is computed once."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Values, conditions and files are rendered as in ansible-core 2.19."""
 
-from __future__ import annotations
-
 import contextlib
 import difflib
 import json

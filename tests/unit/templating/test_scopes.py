@@ -1,7 +1,5 @@
 """Variables are rendered once, and again only in child scopes that override them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A fake channel whose remote end is controlled by the test."""
 
-from __future__ import annotations
-
 import queue
 
 

@@ -1,7 +1,5 @@
 """A failed SSH login is reported with its actual cause."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Test orders to Dask workers and their results, with a fake Dask client."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import threading

@@ -1,7 +1,5 @@
 """A request ends with a reply or with Unreachable, even if the node sends invalid data."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import given

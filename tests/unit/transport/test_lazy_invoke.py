@@ -1,7 +1,5 @@
 """Invoke is loaded only when it is used, even if several threads use it at once."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The number of parallel logins is limited, and each login has a deadline."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

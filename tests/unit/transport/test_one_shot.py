@@ -1,7 +1,5 @@
 """Test sessions that start the agent for each request. Their commands run on this machine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Test the choice of the SSH client, and the settings that the real ssh derives from a target."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Test the session pool with local connections, which run real agents on this machine."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import threading

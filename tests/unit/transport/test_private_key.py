@@ -1,7 +1,5 @@
 """Logins with a private key that exists only in memory."""
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

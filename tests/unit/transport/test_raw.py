@@ -1,7 +1,5 @@
 """`raw` and the agent's start, through a program that imitates sudo or su."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path

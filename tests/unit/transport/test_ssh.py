@@ -1,7 +1,5 @@
 """Paramiko's TCP socket acknowledges packets at once during the login."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -3,8 +3,6 @@
 A script plays the master and the server. The real ssh only reads the configuration.
 """
 
-from __future__ import annotations
-
 import base64
 import shutil
 from collections.abc import Iterator

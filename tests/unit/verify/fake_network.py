@@ -1,7 +1,5 @@
 """Simulate the network between many nodes. Real packets are in the integration tests."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any

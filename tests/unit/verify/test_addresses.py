@@ -1,7 +1,5 @@
 """A swarm address that differs from the cluster address is reported, unless it is intended."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

@@ -1,7 +1,5 @@
 """Each check accepts a healthy cluster, and describes the faults of a broken one."""
 
-from __future__ import annotations
-
 import json
 import pkgutil
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The catalog is compared with the agents, and a service is registered through each of them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

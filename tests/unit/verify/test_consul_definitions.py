@@ -1,7 +1,5 @@
 """The check of the catalog names the services and checks that ACLs block."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

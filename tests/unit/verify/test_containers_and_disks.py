@@ -1,7 +1,5 @@
 """The checks believe a node's containers and disks. The agent's code reads files made here."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

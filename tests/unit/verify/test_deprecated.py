@@ -1,7 +1,5 @@
 """Users' own checks and scripts that were written for an earlier release keep working."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import threading
@@ -12,6 +10,7 @@ from textwrap import dedent
 from typing import Any
 
 import pytest
+from provision.verify.deprecated import CompatibleView
 
 from provision import deprecation
 from provision.access.agent_nodes import AgentNodes
@@ -19,7 +18,6 @@ from provision.transport.pool import SessionPool
 from provision.transport.session import Session
 from provision.transport.target import Become, Target
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
-from provision.verify.deprecated import CompatibleView
 from provision.verify.run import verify
 
 NODE = Node("n1", "127.0.0.1", "manager", "server")

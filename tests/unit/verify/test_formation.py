@@ -1,7 +1,5 @@
 """A part that was never formed is reported once; a part that may exist is checked as usual."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

@@ -1,7 +1,5 @@
 """The requests of the checks, and the data in them, grow no faster than the number of nodes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from ipaddress import ip_address

@@ -1,7 +1,5 @@
 """The checks of nodes use testinfra's modules, which send few commands and need no ss."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Read metrics targets and alerts from the cluster's Prometheus."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.verify.checks import monitoring

@@ -1,7 +1,5 @@
 """The checks of ports and MTUs find the fault, and say how to fix it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

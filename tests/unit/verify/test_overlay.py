@@ -1,7 +1,5 @@
 """The overlay check reports why a task does not start or answer."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What `provision verify` prints about users' own tests, on a cluster that is a mock."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

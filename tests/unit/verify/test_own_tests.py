@@ -1,7 +1,5 @@
 """`verify` selects users' own tests and their nodes, and says why they fail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Checks run in parallel, slow ones first, and end when their results are no longer needed."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from dataclasses import replace

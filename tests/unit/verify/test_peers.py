@@ -1,7 +1,5 @@
 """Which nodes a node tests."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any, cast
 

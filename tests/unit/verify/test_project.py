@@ -1,7 +1,5 @@
 """A project's tests run as under plain pytest, and its configuration leaves the checks alone."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """`status` lists the services, and reports the published ports that accept no connections."""
 
-from __future__ import annotations
-
 import json
 import socket
 from collections.abc import Iterator

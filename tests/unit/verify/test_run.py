@@ -1,7 +1,5 @@
 """`verify` runs users' own test files, and writes reports."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

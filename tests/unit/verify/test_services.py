@@ -1,7 +1,5 @@
 """A service that runs too few tasks is reported, along with the reason that the swarm gives."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access import task_history

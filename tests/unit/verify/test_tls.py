@@ -1,7 +1,5 @@
 """A node whose swarm certificate is not renewed is found before the swarm loses it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import replace

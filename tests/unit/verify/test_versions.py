@@ -1,7 +1,5 @@
 """Nodes with different versions are reported."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.verify.checks import versions

@@ -1,7 +1,5 @@
 """`provision bootstrap`: observe, plan, execute. ``plan`` lists what it does, in order."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 Nodes get the join tokens and join in playbooks/roles/swarm/tasks/join.yml.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext, suppress

@@ -1,7 +1,5 @@
 """Read the nodes for `bootstrap`. This changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Find the faults that `bootstrap` cannot repair, so that it does not wait for them to pass."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from provision import grouping

@@ -1,7 +1,5 @@
 """What `bootstrap` does, in order. This reaches no node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The steps of `bootstrap`. Each one leaves alone what already works."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -3,8 +3,6 @@
 The chosen name is "" if a drill needs a leader and there is none.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence, Sized
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The base of all drills: progress, measurements, checks, and faults that are always repaired."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import time

@@ -1,7 +1,5 @@
 """Remember when `provision drill restore` last passed."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from contextlib import suppress

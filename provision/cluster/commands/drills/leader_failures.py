@@ -1,7 +1,5 @@
 """Drills that kill the leader of Consul or of the swarm."""
 
-from __future__ import annotations
-
 from provision.access.view import Node
 from provision.cluster.commands.drills import choice, minimum_times
 from provision.cluster.commands.drills.drill import Drill, DrillRun, Fault

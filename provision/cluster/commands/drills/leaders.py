@@ -3,8 +3,6 @@
 Only the given nodes are asked, because other nodes may not answer during a drill.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 

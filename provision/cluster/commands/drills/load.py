@@ -3,8 +3,6 @@
 Afterward, this load shows whether a task or a write was lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 A measured time below the minimum would show that the drill measures incorrectly.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Drills that make nodes unavailable: power loss, reboot, partition and rolling restart."""
 
-from __future__ import annotations
-
 from provision.access import units
 from provision.access.view import Node
 from provision.cluster.commands.drills import choice, minimum_times

@@ -1,7 +1,5 @@
 """Run drills on a cluster that allows them."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence

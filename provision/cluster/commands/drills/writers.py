@@ -3,8 +3,6 @@
 The check ignores refused and unanswered writes, because Consul may or may not have stored them.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import subprocess

@@ -1,7 +1,5 @@
 """`provision machine create`: create one machine with Docker."""
 
-from __future__ import annotations
-
 import dataclasses
 import itertools
 import re

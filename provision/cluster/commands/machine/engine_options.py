@@ -1,7 +1,5 @@
 """Convert docker-machine's --engine-* options to variables of the role docker."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any

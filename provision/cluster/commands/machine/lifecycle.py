@@ -1,7 +1,5 @@
 """Start, stop, remove and upgrade single machines, and renew their certificates."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial

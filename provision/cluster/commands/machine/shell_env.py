@@ -1,7 +1,5 @@
 """Format environment variables that point `docker` at a machine, in the syntax of each shell."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Callable, Mapping, Sequence

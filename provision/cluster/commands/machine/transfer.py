@@ -1,7 +1,5 @@
 """Copy files to and from machines: command lines for scp, rsync and sshfs."""
 
-from __future__ import annotations
-
 import platform
 import re
 import shlex

@@ -1,7 +1,5 @@
 """`provision machine ls`, `status` and `inspect`: show machines, optionally with Go templates."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Grant people access to all nodes, revoke it, and check the result on each node."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Let the machines of a restored snapshot accept exactly the people who have access now."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@ The nodes have the gossip key, and the servers have a management token. They lac
 tokens and the key of the certificate authority, so these two are replaced as in a rotation.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

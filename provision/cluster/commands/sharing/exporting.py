@@ -1,7 +1,5 @@
 """`provision cluster export`: export a cluster as encrypted text for another user."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re

@@ -4,8 +4,6 @@ Only the home workspace, which exported the cluster, can change its nodes and ma
 workspaces therefore treat all its machines as existing servers.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import shutil
 from collections.abc import Sequence

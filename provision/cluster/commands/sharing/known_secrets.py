@@ -1,7 +1,5 @@
 """Replace the secrets that a person with access to a cluster could read."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from provision.access.view import Finding, NoAnswer

@@ -1,7 +1,5 @@
 """Record where an imported cluster was exported from."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The nodes and their roles are read from the machines. The secrets that no node has are replaced.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

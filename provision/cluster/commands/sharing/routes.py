@@ -4,8 +4,6 @@ An export has only addresses, ports, user names and jump hosts. Other options of
 commands and read files, so an import never takes them.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping, Sequence
 

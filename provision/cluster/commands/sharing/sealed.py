@@ -8,8 +8,6 @@ rounds of PBKDF2. It also cannot distinguish a wrong passphrase from a damaged f
 a second key, which verifies the passphrase. Unlike GCM alone, it binds the file to one passphrase.
 """
 
-from __future__ import annotations
-
 import base64
 import hmac
 import json

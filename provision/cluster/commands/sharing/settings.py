@@ -4,8 +4,6 @@ An export may be malicious, so only plain data is applied. A file with anything 
 this machine read a file or run a program waits for the user's review.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -1,10 +1,11 @@
 """Read public SSH keys from files."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 from pathlib import Path
+
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives.serialization import load_ssh_public_key
 
 from provision.errors import UsageError
 from provision.transport.known_hosts import fingerprint
@@ -54,8 +55,6 @@ def find_private_key(keys: Sequence[str], folder: Path) -> Path | None:
 
 
 def _parse_key(line: str, path: Path) -> str:
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.serialization import load_ssh_public_key
 
     kind, blob, *_ = (*line.split(" "), "")
     try:

@@ -1,7 +1,5 @@
 """The first step of `up`, which tells the user what the others will do."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from provision import grouping

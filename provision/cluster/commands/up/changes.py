@@ -1,7 +1,5 @@
 """The changes that `plan` shows, from which ``plan.py`` derives the steps of `up`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any

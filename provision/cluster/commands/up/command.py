@@ -1,7 +1,5 @@
 """`provision up`: declare, observe, plan, execute. ``plan`` lists what it does, in order."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Decide from a snapshot what `up` changes, or refuse the request. This reaches no node."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from provision.cluster.cluster import Cluster

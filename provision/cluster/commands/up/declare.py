@@ -3,8 +3,6 @@
 This reads the workspace and the user's files, and asks which driver works. It reaches no node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

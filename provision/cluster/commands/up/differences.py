@@ -1,7 +1,5 @@
 """List how the surveyed nodes differ from their declaration. This asks no node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 

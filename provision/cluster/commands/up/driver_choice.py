@@ -1,7 +1,5 @@
 """Select the driver of `up`. A cluster can change its driver only while it has no machines."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Find out what the playbooks would change on the nodes of an existing cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Apply the users' inventories to the declaration of `up`. This reaches no node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

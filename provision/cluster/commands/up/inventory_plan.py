@@ -1,7 +1,5 @@
 """Decide what the users' inventories change on running nodes, or refuse it. This asks no node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

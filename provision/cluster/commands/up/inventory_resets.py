@@ -3,8 +3,6 @@
 The roles undo other settings themselves; ``roles/swarm/tasks/inventory.yml`` does it for labels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Any

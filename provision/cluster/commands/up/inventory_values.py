@@ -1,7 +1,5 @@
 """Read the values in the users' inventories that `up` stores in the declaration."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

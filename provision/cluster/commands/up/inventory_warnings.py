@@ -1,7 +1,5 @@
 """Name the parts of the users' inventories that have no effect. This reaches no node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Find the names in an inventory that have no effect, but resemble one that has."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Collection, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a plan says about the project's files: the parts that do not count, and how they would."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Ask the driver and the nodes for the facts that `up` and `plan` need. This changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """List what `bootstrap` would repair outside its playbooks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

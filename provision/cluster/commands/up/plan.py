@@ -1,7 +1,5 @@
 """What `up` does, in order. This reaches no node."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

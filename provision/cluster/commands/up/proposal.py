@@ -1,7 +1,5 @@
 """What the planner of `up` has decided."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

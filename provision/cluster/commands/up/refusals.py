@@ -1,7 +1,5 @@
 """Refuse a request of `up` that would harm the surveyed nodes. This reaches no node."""
 
-from __future__ import annotations
-
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import without_consul
 from provision.cluster.commands.up.snapshot import UpSnapshot

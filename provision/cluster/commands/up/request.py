@@ -1,7 +1,5 @@
 """What `up` or `plan` is asked for."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -4,8 +4,6 @@ These questions depend on the plan, such as which nodes leave, so the snapshot c
 `up` fails for an unmet requirement. `provision plan` shows the plan first, and then fails too.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from provision.cluster.cluster import Cluster

@@ -1,7 +1,5 @@
 """Show the plan of `up` for approval before it adopts servers or changes the members."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

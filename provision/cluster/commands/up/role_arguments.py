@@ -1,7 +1,5 @@
 """Check the user's variables against the specifications of the roles, before any node changes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

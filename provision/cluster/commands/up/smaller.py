@@ -1,7 +1,5 @@
 """Name the options with which `up` accepts machines that exceed their host."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

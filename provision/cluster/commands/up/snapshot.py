@@ -1,7 +1,5 @@
 """The facts from which `up` plans."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """The steps of `up` and `machine create`. Those that return text summarize their work."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

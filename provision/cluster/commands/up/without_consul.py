@@ -1,7 +1,5 @@
 """Check that a cluster can be declared without Consul. This reaches no node."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

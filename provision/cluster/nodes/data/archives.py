@@ -3,8 +3,6 @@
 Backups, restores, moves and replacements differ only in where the archive goes.
 """
 
-from __future__ import annotations
-
 import base64
 import inspect
 import os

@@ -1,7 +1,5 @@
 """Remember a cluster's backups, and tell its monitoring about the last complete one."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Sequence

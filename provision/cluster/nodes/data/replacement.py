@@ -1,7 +1,5 @@
 """Keep a node's archives on this machine while it is replaced. ``archives`` does the copy."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shlex

@@ -4,8 +4,6 @@ The folder ``replacing/NODE`` in the cluster's directory has archives and ``reco
 destruction of the old machine until the data is on the new one, this is its only copy.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Choose the data that a replaced node keeps, and check that there is room for it."""
 
-from __future__ import annotations
-
 import posixpath
 import shlex
 import shutil

@@ -8,8 +8,6 @@ A setting that had another value in the earlier reading, such as a database's UR
 with the tasks. ``earlier_reading`` keeps it until the files adopt today's reading.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace

@@ -3,10 +3,8 @@
 This is the first step of ``carry_over``. A setting is *disputed* if the readings give it different
 values. It follows the earlier reading, unless the service already has today's value. A service has
 *adopted* today's reading once it has the label for that. The section "Stacks that run with the
-earlier reading" of docs/reference/release-changes.md has the rules for users.
+earlier reading" of docs/upgrading.md has the rules for users.
 """
-
-from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping

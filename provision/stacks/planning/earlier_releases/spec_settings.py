@@ -4,8 +4,6 @@ A setting's key is its path in the Spec. Each variable, mount, secret and config
 own, whose key ends with its name or target: ``("TaskTemplate", "ContainerSpec", "Env", "TZ")``.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Callable, Iterable, Mapping

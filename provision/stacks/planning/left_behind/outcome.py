@@ -1,7 +1,5 @@
 """The state of a stack after a plan has run, and what both searches ask about its sources."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 

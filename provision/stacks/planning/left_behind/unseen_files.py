@@ -1,7 +1,5 @@
 """Find the files that a container has now, and that the next tasks may not get."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from provision.access import homes

@@ -1,7 +1,5 @@
 """Find the data that the services of a plan no longer mount, by comparing their Specs."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection
 

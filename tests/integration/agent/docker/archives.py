@@ -1,7 +1,5 @@
 """Build a small image on a node without a registry."""
 
-from __future__ import annotations
-
 # Write an archive as `docker save` does, with Debian's static busybox and links to it.
 MAKE_IMAGE = r"""
 set -e

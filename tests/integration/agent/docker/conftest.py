@@ -4,8 +4,6 @@ The nodes have Debian's Docker Engine. In `make test-long`, the third has a rece
 testing instead, with the containerd image store.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Run a separate Consul agent on a node for a test."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """The containers, volumes, networks and image names of a node's Engine as a world."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Remove the swarm of a test."""
 
-from __future__ import annotations
-
 
 def remove_swarm(call, nodes) -> None:
     """Remove every node from its swarm."""

@@ -1,7 +1,5 @@
 """Test modules for policies, roles, tokens, sessions, services and checks with a real Consul."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.waiting import eventually

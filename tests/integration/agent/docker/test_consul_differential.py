@@ -1,7 +1,5 @@
 """Compare the consul_* modules with community.general's on generated inputs."""
 
-from __future__ import annotations
-
 import base64
 import json
 

@@ -1,7 +1,5 @@
 """Test consul_kv with a real Consul agent."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

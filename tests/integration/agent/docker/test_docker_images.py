@@ -1,7 +1,5 @@
 """Test modules for images, containers and pruning, with a registry that requires a login."""
 
-from __future__ import annotations
-
 import pytest
 
 from .archives import make_image

@@ -1,7 +1,5 @@
 """Test modules for nodes, networks and services in a swarm of two managers and a worker."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

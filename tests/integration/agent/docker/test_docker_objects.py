@@ -1,7 +1,5 @@
 """Test modules for images, volumes, containers, secrets and configs."""
 
-from __future__ import annotations
-
 import pytest
 
 from .archives import make_image

@@ -1,7 +1,5 @@
 """Compare the modules for containers, volumes, networks and images with community.docker."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Test that a refused or interrupted request leaves containers, volumes and networks intact."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Deploy stacks from compose files on a swarm of two nodes."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """Create, join and leave a swarm on three real Docker Engines."""
 
-from __future__ import annotations
-
 import pytest
 
 from .swarms import remove_swarm

@@ -1,7 +1,5 @@
 """provision and `docker stack deploy` create the same objects from generated Compose files."""
 
-from __future__ import annotations
-
 import base64
 import io
 import json

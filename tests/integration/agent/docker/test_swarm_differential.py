@@ -1,7 +1,5 @@
 """Compare the modules for a swarm's objects with community.docker's on generated inputs."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

@@ -1,7 +1,5 @@
 """What the differential tests of Consul's and Swarm's modules share."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

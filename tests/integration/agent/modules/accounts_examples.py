@@ -1,7 +1,5 @@
 """Generate calls of user, group, authorized_key and cron, with their starting states."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The accounts, homes and cron tables of a node as the world of differential tests."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

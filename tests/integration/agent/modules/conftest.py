@@ -1,7 +1,5 @@
 """Run modules on a real node, through sessions as the runner does."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Compare user, group, authorized_key and cron with the reference on a real node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

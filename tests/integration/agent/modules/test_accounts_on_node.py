@@ -1,7 +1,5 @@
 """Test user, group, authorized_key and getent on a real node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Test modules for downloads, archives, files, kernel settings and host names on a real node."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib
 import io

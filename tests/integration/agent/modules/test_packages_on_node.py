@@ -1,7 +1,5 @@
 """Test apt and related modules on a real Debian node."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

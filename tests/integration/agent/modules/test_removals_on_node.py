@@ -1,7 +1,5 @@
 """Test on a real node that system modules remove only what a task asks them to remove."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Test service and systemd with real units."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`verify` logs in once per node, as sshd's journal shows."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.cluster.conftest import CommandLine

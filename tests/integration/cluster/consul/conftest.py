@@ -1,7 +1,5 @@
 """Create a cluster for each file of Consul tests, initially without TLS and ACLs."""
 
-from __future__ import annotations
-
 import time
 import uuid
 from collections.abc import Callable, Iterator

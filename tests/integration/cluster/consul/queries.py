@@ -1,7 +1,5 @@
 """Read the keys, the secrets and the health of a Consul cluster."""
 
-from __future__ import annotations
-
 import yaml
 
 from tests.integration.cluster.conftest import CommandLine

@@ -3,8 +3,6 @@
 With fewer than two programs, test_outages_and_upgrades.py still upgrades to a renumbered copy.
 """
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """Playbooks and containers use a secured Consul, with the examples of docs/consul.md."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

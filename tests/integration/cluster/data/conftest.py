@@ -1,7 +1,5 @@
 """Create two nodes, a repository for backups and a client of the database for each file."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """Run commands on a cluster that has a database, and a service with notes."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Keep services with the file systems that have their data."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

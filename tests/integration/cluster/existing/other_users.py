@@ -1,7 +1,5 @@
 """Run commands as somebody who does not have the state of a cluster."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import dataclass
 

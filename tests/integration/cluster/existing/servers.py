@@ -1,7 +1,5 @@
 """Provide servers and workloads that a user had before provision came."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """Servers are adopted as their owners have set them up, or refused before anything changes."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The tests share three servers and depend on their order.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

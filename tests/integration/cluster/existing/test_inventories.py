@@ -1,7 +1,5 @@
 """The groups, variables and passwords of an inventory apply to all commands of a cluster."""
 
-from __future__ import annotations
-
 import json
 import textwrap
 from collections.abc import Iterator

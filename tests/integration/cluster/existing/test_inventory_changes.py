@@ -1,7 +1,5 @@
 """Slower scenarios with inventories: a cluster that already runs, and more ways to become root."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The state of a cluster is lost, while the machine that provision created keeps running."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from functools import partial

@@ -1,7 +1,5 @@
 """Servers know their cluster and its home, and `down` gives them back as they were."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import socket

@@ -1,7 +1,5 @@
 """`plan` and `up` look at servers before they store or change anything."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass

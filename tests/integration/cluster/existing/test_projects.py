@@ -1,7 +1,5 @@
 """One project creates a cluster. Other folders use its name, and the project edits a role."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Commands that remove a node name what it holds, and never lose data that is in use."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from functools import partial

@@ -1,7 +1,5 @@
 """Restart Docker on a hand-made swarm whose services and containers have local data."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Servers are reached by the user's own ssh, and their host keys are checked on every path."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

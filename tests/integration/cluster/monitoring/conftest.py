@@ -1,7 +1,5 @@
 """Create a cluster for each file of monitoring tests."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 

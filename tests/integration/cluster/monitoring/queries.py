@@ -1,7 +1,5 @@
 """Ask `monitoring status`, and the Prometheus on the first node."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

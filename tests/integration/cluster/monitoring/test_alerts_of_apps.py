@@ -1,7 +1,5 @@
 """Old backups and failing services cause alerts."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.cluster.conftest import CommandLine

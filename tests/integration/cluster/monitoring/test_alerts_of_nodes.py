@@ -1,7 +1,5 @@
 """A lost node and a stopped Consul cause alerts, which end after the repair."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.cluster.conftest import CommandLine

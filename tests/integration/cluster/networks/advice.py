@@ -1,7 +1,5 @@
 """Follow the advice that provision prints about the network, as a user would."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Use the addresses that `env`, `consul env` and `consul ui` print, as other programs do."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -4,8 +4,6 @@ All rules and routes are inside the nodes. The servers share a private network o
 "Public" addresses come from 198.18.0.0/15, which RFC 2544 reserves for test networks.
 """
 
-from __future__ import annotations
-
 import functools
 import secrets
 import subprocess

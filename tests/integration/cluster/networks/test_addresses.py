@@ -1,7 +1,5 @@
 """Two servers with a public and a private interface become a cluster in the private network."""
 
-from __future__ import annotations
-
 import json
 import socket
 from collections.abc import Iterator

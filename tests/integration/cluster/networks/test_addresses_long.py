@@ -1,7 +1,5 @@
 """Clusters behind NAT and with IPv6 only, and addresses that change or come late."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Every command works on servers that only `ssh ALIAS` reaches, through a bastion's alias."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

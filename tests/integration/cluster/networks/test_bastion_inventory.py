@@ -1,7 +1,5 @@
 """An inventory names the jump host, and its user has a sudo password and a chatty login script."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

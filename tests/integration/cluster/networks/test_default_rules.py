@@ -1,7 +1,5 @@
 """What a machine next to two servers reaches without any setting. The tests build on each other."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass

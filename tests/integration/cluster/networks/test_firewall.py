@@ -1,7 +1,5 @@
 """Two servers with a default-deny firewall and a narrow path become a cluster."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

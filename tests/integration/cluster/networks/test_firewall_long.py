@@ -1,7 +1,5 @@
 """The advice works for each kind of firewall, and clusters recover from faults of the network."""
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Iterator

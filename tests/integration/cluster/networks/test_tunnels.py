@@ -1,7 +1,5 @@
 """`env` and `consul env` print working addresses for servers that ssh reaches without a proxy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 Debian 12 and 13 start with the Docker Engine of the previous release.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

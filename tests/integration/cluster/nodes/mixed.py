@@ -1,7 +1,5 @@
 """Run a service with a secret on the swarm of three Debian releases, and check both."""
 
-from __future__ import annotations
-
 from tests.integration.cluster.conftest import CommandLine
 from tests.waiting import eventually
 

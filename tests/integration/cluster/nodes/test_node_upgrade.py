@@ -1,7 +1,5 @@
 """Patch and reboot three managers with autolock, from an apt repository on each node."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

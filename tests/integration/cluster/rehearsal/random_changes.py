@@ -1,7 +1,5 @@
 """Generate shell commands that change a machine, each with the changes that a report must have."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 

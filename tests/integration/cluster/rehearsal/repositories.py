@@ -3,8 +3,6 @@
 Every play writes below ``FOLDER``, so that its files show what it saw.
 """
 
-from __future__ import annotations
-
 import enum
 import random
 from collections.abc import Mapping, Sequence

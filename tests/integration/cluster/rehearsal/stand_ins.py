@@ -4,8 +4,6 @@ The servers are set up by hand, without playbooks/rehearsal/. The test controls 
 Docker Engine, so each packet that they receive comes from the code under test.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import socket

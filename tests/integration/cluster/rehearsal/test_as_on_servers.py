@@ -3,8 +3,6 @@
 ``DIFFERENTIAL_SCALE=10`` runs ten times as many generated repositories.
 """
 
-from __future__ import annotations
-
 import os
 import uuid
 

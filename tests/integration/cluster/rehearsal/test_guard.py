@@ -1,7 +1,5 @@
 """The controller reaches a real machine at its server's address, under both runners."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket

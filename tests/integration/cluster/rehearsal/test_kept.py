@@ -1,7 +1,5 @@
 """A kept rehearsal goes through a limit and a lockout."""
 
-from __future__ import annotations
-
 import uuid
 
 import pytest

@@ -1,7 +1,5 @@
 """The machines of a rehearsal have the inventory's logins, which a playbook can move and close."""
 
-from __future__ import annotations
-
 import subprocess
 import textwrap
 import uuid

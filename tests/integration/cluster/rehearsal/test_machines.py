@@ -1,7 +1,5 @@
 """A manager, a worker and a plain machine go through the commands of a cluster."""
 
-from __future__ import annotations
-
 import json
 import uuid
 

@@ -3,8 +3,6 @@
 The tests send packets to a server's address only after the route has shown that it is a machine's.
 """
 
-from __future__ import annotations
-
 import json
 import uuid
 

@@ -1,7 +1,5 @@
 """The job that `init` writes rehearses a repository with a vault and requirements."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

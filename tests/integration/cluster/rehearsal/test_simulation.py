@@ -1,7 +1,5 @@
 """Ordinary server tasks pass on a rehearsal's container, and leave the host as it is."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Create a cluster for each file of swarm operations: three managers and a worker."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 

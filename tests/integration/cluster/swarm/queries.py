@@ -1,7 +1,5 @@
 """Start services on a swarm, and read its nodes, tasks and Raft peers."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

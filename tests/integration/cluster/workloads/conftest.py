@@ -1,7 +1,5 @@
 """Create a cluster for each file of workload tests."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Send HTTP requests continuously in the background, and count the responses."""
 
-from __future__ import annotations
-
 import http.client
 import threading
 from collections import Counter

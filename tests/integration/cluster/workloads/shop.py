@@ -1,7 +1,5 @@
 """Pack the images of a small stack, write its files, and read its services."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

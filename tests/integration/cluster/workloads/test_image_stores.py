@@ -1,7 +1,5 @@
 """Build and send images between a manager with the containerd store and a worker without it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

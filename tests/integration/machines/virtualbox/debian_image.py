@@ -8,8 +8,6 @@ The image lacks the boot loader for EFI and the tools for people. Its additional
 its small initial RAM disk are for emulated CPUs.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

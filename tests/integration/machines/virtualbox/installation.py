@@ -1,7 +1,5 @@
 """Unpack the real VirtualBox from Debian unstable, and put it on the PATH behind vboxmanage.py."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

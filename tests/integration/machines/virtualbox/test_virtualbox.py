@@ -3,8 +3,6 @@
 vboxmanage.py replaces only what needs VirtualBox's kernel module. tests/virtualbox forms a cluster.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -25,8 +25,6 @@ Vagrant starts this program hundreds of times, so it runs with ``python -S`` and
 standard library.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

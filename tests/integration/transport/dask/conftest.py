@@ -1,7 +1,5 @@
 """Run a real Dask cluster: a scheduler and workers that are processes of this machine."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Test `provision play --scheduler`, which opens sessions in the workers of a Dask cluster."""
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 import sys

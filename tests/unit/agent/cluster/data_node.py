@@ -1,7 +1,5 @@
 """Run the agent's steps for data on a local folder, with a simulated Engine."""
 
-from __future__ import annotations
-
 import io
 import os
 import stat

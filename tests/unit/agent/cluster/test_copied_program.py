@@ -1,7 +1,5 @@
 """Which volumes count as a mere copy of an image's program."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

@@ -1,7 +1,5 @@
 """An archive has the files of one moment, and a restore loses none of the present ones."""
 
-from __future__ import annotations
-
 import io
 import itertools
 import json

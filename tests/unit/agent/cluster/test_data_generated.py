@@ -1,7 +1,5 @@
 """Whatever is saved can be restored, as a whole and each source alone."""
 
-from __future__ import annotations
-
 import os
 import stat
 import struct

@@ -1,7 +1,5 @@
 """Only the chains that can drop the nodes' packets need a new rule."""
 
-from __future__ import annotations
-
 import json
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Hand an anonymous volume to the next task. A simulated Engine decides who wins the race."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

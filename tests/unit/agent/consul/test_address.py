@@ -1,7 +1,5 @@
 """The Consul modules take their agent and token from arguments and variables."""
 
-from __future__ import annotations
-
 import os
 from unittest.mock import Mock
 

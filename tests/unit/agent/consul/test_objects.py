@@ -1,7 +1,5 @@
 """Test how Consul objects are compared with a module's parameters."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.agent.consul.agent import check_definition

@@ -1,7 +1,5 @@
 """An HTTP server on a Unix socket that imitates a Docker Engine."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socketserver

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from provision.agent.docker.api_versions import CONTAINER, SERVICE, require_support

@@ -1,7 +1,5 @@
 """docker_image with ``source: build`` sends files and options to the Engine."""
 
-from __future__ import annotations
-
 import base64
 import io
 import json

@@ -1,7 +1,5 @@
 """Load images on an Engine with the containerd image store."""
 
-from __future__ import annotations
-
 import io
 import json
 

@@ -1,7 +1,5 @@
 """docker_prune removes only the requested kinds, and nothing if a filter would be ignored."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.agent.modules import docker_prune

@@ -1,7 +1,5 @@
 """Logins for registries are stored in the config.json of the Docker CLI."""
 
-from __future__ import annotations
-
 import base64
 import json
 import stat

@@ -1,7 +1,5 @@
 """Test how a service is compared with the module's parameters, and how its Spec is updated."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Deploying a stack reports each change immediately, and then the state of the tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The Spec of a stack's service is compared with the one that an Engine returns."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Test the secrets and configs of a swarm."""
 
-from __future__ import annotations
-
 import hashlib
 
 import pytest

@@ -1,7 +1,5 @@
 """Test the certificates, settings, nodes and networks of a swarm."""
 
-from __future__ import annotations
-
 import datetime as dt
 import time
 

@@ -1,7 +1,5 @@
 """A rehearsal whose server and machine are listeners on loopback addresses."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

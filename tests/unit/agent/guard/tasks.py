@@ -1,7 +1,5 @@
 """Tasks for the controller that have the same results under both runners."""
 
-from __future__ import annotations
-
 import json
 
 from tests.unit.agent.guard.lab import ABSENT, PRIVATE, SERVER, SHARED, Lab

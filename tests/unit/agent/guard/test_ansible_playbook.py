@@ -1,7 +1,5 @@
 """ansible-playbook gets the inventory unchanged, and reaches only the machines."""
 
-from __future__ import annotations
-
 import json
 import os
 

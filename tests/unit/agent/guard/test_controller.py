@@ -1,7 +1,5 @@
 """What runs on the controller of a rehearsal reaches a machine or fails, and no server sees it."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -1,7 +1,5 @@
 """A command line with a server's name or address starts only programs that cannot reach it."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.agent.guard import children, programs

@@ -1,7 +1,5 @@
 """Run modules in this process instead of in an agent."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """The modules archive and assemble."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import stat

@@ -1,7 +1,5 @@
 """Modules that write files can set chattr's flags and SELinux contexts."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

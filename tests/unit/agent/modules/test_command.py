@@ -1,7 +1,5 @@
 """The modules command and shell."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

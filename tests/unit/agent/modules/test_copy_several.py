@@ -1,7 +1,5 @@
 """The module copy writes several small files of a folder in one call."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The fields that deb822_repository writes, as check mode reports them."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.agent.modules import deb822_repository

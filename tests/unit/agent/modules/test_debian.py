@@ -1,7 +1,5 @@
 """Versions of packages, the status file of dpkg, and the output of apt-get."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

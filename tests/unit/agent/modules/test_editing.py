@@ -1,7 +1,5 @@
 """The modules lineinfile, blockinfile and replace."""
 
-from __future__ import annotations
-
 import os
 import struct
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The modules copy, file, stat, slurp and tempfile."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import errno

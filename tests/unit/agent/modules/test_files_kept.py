@@ -1,7 +1,5 @@
 """file, copy and find validate a request before they remove, replace or select anything."""
 
-from __future__ import annotations
-
 import errno
 import os
 

@@ -1,7 +1,5 @@
 """The module git, with repositories on this machine."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import Any

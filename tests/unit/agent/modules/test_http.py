@@ -1,7 +1,5 @@
 """The modules uri and get_url, with real servers on this machine."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

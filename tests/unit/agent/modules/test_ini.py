@@ -1,7 +1,5 @@
 """The module ini_file and its parser."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

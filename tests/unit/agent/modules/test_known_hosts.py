@@ -1,7 +1,5 @@
 """The module known_hosts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

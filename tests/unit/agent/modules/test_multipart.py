@@ -1,7 +1,5 @@
 """The module uri can send forms with files."""
 
-from __future__ import annotations
-
 from email.parser import BytesParser
 from email.policy import HTTP
 from typing import Any

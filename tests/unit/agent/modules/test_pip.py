@@ -1,7 +1,5 @@
 """The module pip, with a script instead of the real program."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

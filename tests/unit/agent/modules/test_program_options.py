@@ -1,7 +1,5 @@
 """The options that modules pass to apt-get, dnf and useradd."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

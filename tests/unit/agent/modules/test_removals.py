@@ -1,7 +1,5 @@
 """Requests that system modules refuse before they run a program or replace a file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tasks of several hosts can create the same directory at once, for example with delegate_to."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

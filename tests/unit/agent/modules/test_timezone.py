@@ -1,7 +1,5 @@
 """The module timezone works without distribution-specific tools and files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

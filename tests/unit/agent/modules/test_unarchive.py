@@ -1,7 +1,5 @@
 """The module unarchive is idempotent and never writes outside its directory."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 import zipfile

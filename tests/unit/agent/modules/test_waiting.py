@@ -1,7 +1,5 @@
 """The modules wait_for, find, cron and sysctl."""
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Every use of apt and dpkg waits for their locks."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import subprocess
@@ -11,10 +9,10 @@ from types import SimpleNamespace
 from typing import IO
 
 import pytest
+from provision.old_names.apt_shell import APT_GET
 
 from provision.agent.packages import aptget
 from provision.agent.task import ModuleFailed, ModuleTask
-from provision.old_names.apt_shell import APT_GET
 from provision.resources import resource
 
 TASK = ModuleTask({}, False, False, b"")

@@ -1,7 +1,5 @@
 """The temporary policy-rc.d of the apt module."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,16 +1,14 @@
 """Old commands and options keep working, name their replacement, and stay out of the help."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any
 
 import pytest
+from provision.cli.deprecated import SPELLINGS
 
 from provision import deprecation
 from provision.cli.app import run
-from provision.cli.deprecated import SPELLINGS
 from provision.cluster import up as up_module
 from provision.cluster.commands.drills import run as drills
 from provision.cluster.commands.drills.drill import DrillCheck, Moment, Report

@@ -1,15 +1,13 @@
 """The options of `provision service update` change a service's Spec."""
 
-from __future__ import annotations
-
 import shlex
 from typing import Any
 
 import pytest
-
-from provision.agent.docker.engine_api import Engine
 from provision.cli.deprecated.changes import update
 from provision.cli.deprecated.update_options import apply_settings
+
+from provision.agent.docker.engine_api import Engine
 from provision.errors import UsageError
 
 

@@ -1,7 +1,5 @@
 """The choice of the baked image for a node."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`down` makes existing servers leave the swarm and Consul, unless these have foreign nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The effects that `node replace` announces. tests/unit/safeguards tests the copy itself."""
 
-from __future__ import annotations
-
 from provision.cluster.commands.replace import SaveData
 from provision.cluster.model.shape import Shape
 from provision.cluster.nodes.data.selection import Selection

@@ -1,7 +1,5 @@
 """`provision status` names the one command that repairs a cluster, for each state of its nodes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Connections to Docker Engines, with a test server that has a node's certificate."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import ssl

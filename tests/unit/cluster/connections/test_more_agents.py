@@ -1,7 +1,5 @@
 """Further agents on a node share its login, if the server allows that."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """The choice between a server's own address and a tunnel."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Commands that run through ssh. A script takes the place of ssh, and runs them on this machine."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

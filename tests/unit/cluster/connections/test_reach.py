@@ -1,7 +1,5 @@
 """Errors for machines that do not answer."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from typing import Any

@@ -1,7 +1,5 @@
 """`bootstrap swarm` joins only nodes that have never had an agent, and only to a working Consul."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.view import Node

@@ -1,7 +1,5 @@
 """Consul: certificates, access, backups, upgrades, recovery, and nodes that leave."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Only clients with an outdated certificate restart, and before their IDs are corrected."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.access.view import ClusterView

@@ -1,7 +1,5 @@
 """The date and the origin of Consul's snapshots."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An upgrade of Consul that is refused names a command that works."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import zipfile

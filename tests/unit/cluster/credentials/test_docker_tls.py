@@ -1,7 +1,5 @@
 """Certificates of Docker Engines: their names, their renewal, and errors."""
 
-from __future__ import annotations
-
 import dataclasses
 import socket
 import ssl

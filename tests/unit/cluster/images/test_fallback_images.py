@@ -1,7 +1,5 @@
 """An image with Debian's packages is reused only while the downloads that it replaces fail."""
 
-from __future__ import annotations
-
 import compileall
 import shutil
 import threading

@@ -1,7 +1,5 @@
 """Images that are created from files, and streams with several readers."""
 
-from __future__ import annotations
-
 import io
 import json
 import tarfile

@@ -1,7 +1,5 @@
 """Write archives in the OCI layout, and notice missing layers while they pass."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Pushing images to nodes, with simulated Engines."""
 
-from __future__ import annotations
-
 import json
 import tarfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Download images from an Engine on the loopback interface."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterator

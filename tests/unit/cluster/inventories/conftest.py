@@ -1,7 +1,5 @@
 """Provide a project folder as the current folder."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

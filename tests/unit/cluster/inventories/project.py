@@ -1,7 +1,5 @@
 """Save clusters from inventories as `up` does, without connecting to a server."""
 
-from __future__ import annotations
-
 import textwrap
 from dataclasses import dataclass
 from pathlib import Path

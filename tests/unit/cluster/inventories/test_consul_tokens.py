@@ -1,7 +1,5 @@
 """Playbooks get Consul's tokens only for the cluster's agents, and never show them."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """An inventory says which servers a rehearsal has to imitate."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.cluster.inventories import description

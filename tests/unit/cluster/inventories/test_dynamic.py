@@ -1,7 +1,5 @@
 """A cluster follows an inventory from a script or a plugin. No test connects to a server."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

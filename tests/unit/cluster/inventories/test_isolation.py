@@ -1,7 +1,5 @@
 """A rehearsal shares nothing that is stored by host name with the real hosts."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Servers of an inventory are reached as `play` reaches them, and passwords stay in memory."""
 
-from __future__ import annotations
-
 import io
 import textwrap
 from pathlib import Path

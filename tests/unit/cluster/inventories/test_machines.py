@@ -1,7 +1,5 @@
 """The hosts of an inventory become machines."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.cluster.node_variables import declared_variables

@@ -1,7 +1,5 @@
 """Nothing leads from the machines of an inventory to its real hosts."""
 
-from __future__ import annotations
-
 import json
 import os
 

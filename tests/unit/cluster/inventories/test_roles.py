@@ -1,7 +1,5 @@
 """The groups of an inventory decide which hosts become nodes, and with which roles."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

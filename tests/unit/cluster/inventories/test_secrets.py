@@ -1,7 +1,5 @@
 """Values from a vault reach neither the stored SSH arguments nor a plan."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator
 from types import SimpleNamespace

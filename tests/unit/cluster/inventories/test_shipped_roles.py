@@ -1,7 +1,5 @@
 """In a rehearsal, the shipped roles get the cluster's addresses, and nothing of a server."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The plan checks an inventory, and undoes what it no longer has."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The variables of an inventory apply to a cluster, which stores only the inventory's path."""
 
-from __future__ import annotations
-
 import json
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """One function applies a request to a cluster's declaration."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """``Shape`` and the options of ``up`` as a mapping work as in the releases."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Sizes and images are accepted as people type them, in options and in provision.yaml."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

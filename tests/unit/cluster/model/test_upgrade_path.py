@@ -1,7 +1,5 @@
 """Upgrades of Consul follow the paths that HashiCorp supports."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """The roles and the commands reach the same verdicts about versions."""
 
-from __future__ import annotations
-
 import json
 import os
 

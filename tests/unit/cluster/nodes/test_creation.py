@@ -1,7 +1,5 @@
 """The saved state after machine creation fails or commands run concurrently."""
 
-from __future__ import annotations
-
 import dataclasses
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -9,6 +7,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
+from provision.old_names.nodes import remove
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap.command import bootstrap
@@ -30,7 +29,6 @@ from provision.machines.driver import (
 )
 from provision.machines.filelock import file_lock
 from provision.machines.static import StaticDriver
-from provision.old_names.nodes import remove
 from provision.transport.pool import SessionPool
 from tests.unit.cluster.static_cluster import static_cluster
 

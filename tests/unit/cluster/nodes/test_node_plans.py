@@ -1,7 +1,5 @@
 """On generated clusters, no plan loses a quorum, or data that it has not named."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The nodes of a cluster in a report."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """When the rules that restrict the cluster's ports change. Tests on nodes show their effect."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

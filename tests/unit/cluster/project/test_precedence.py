@@ -1,7 +1,5 @@
 """Settings have the precedence that docs/reference/provision-yaml.md states."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

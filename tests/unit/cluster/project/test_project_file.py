@@ -1,7 +1,5 @@
 """provision.yaml: what it declares, and how mistakes in it are reported."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The links in ``.provision/clusters/NAME`` to a cluster whose state is in the user's folder."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

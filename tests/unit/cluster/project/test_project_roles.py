@@ -1,7 +1,5 @@
 """Commands run a project's copies of the shipped roles, and no other role of the same name."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Find the state folder, and refuse folders that are not trusted."""
 
-from __future__ import annotations
-
 import grp
 import os
 import pwd

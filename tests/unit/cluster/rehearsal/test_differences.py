@@ -1,7 +1,5 @@
 """A failure that a server might not have had gets a hint."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """A rehearsal has the logins of its inventory and its first plays, and notices a lockout."""
 
-from __future__ import annotations
-
 import json
 import os
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The program on a rehearsal's machines accepts the cluster's key only in place of another one."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import types

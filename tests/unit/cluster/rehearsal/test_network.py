@@ -1,7 +1,5 @@
 """The servers' names and addresses lead to the machines, and other private networks are closed."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

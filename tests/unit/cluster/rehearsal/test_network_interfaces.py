@@ -1,7 +1,5 @@
 """The machines get the network interfaces that the project names."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.cluster.rehearsal import network, network_interfaces

@@ -1,7 +1,5 @@
 """What the verdict says about simulated settings, and about failures that containers cause."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from types import SimpleNamespace

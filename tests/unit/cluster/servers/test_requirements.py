@@ -1,7 +1,5 @@
 """The first login to a server finds its host name, or says why it cannot become a node."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from dataclasses import dataclass

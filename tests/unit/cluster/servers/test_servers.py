@@ -1,7 +1,5 @@
 """Servers are recorded as the user names them, and refused before the cluster is saved."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which nodes a workspace may change, judged from their marks and certificates."""
 
-from __future__ import annotations
-
 import ast
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The shipped playbooks: the controller's files that they may copy, and their errors."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

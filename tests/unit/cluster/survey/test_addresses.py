@@ -1,7 +1,5 @@
 """The addresses that servers get in a cluster, and those that are refused."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The survey refuses foreign Consul agents that do not fit each other or the cluster."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

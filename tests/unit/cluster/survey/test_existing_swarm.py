@@ -1,7 +1,5 @@
 """The roles with which a swarm is adopted, and the swarms that are refused."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Nodes keep their names, whatever host names Swarm knows them by."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

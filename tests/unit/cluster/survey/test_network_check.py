@@ -1,7 +1,5 @@
 """`bootstrap` stops at blocked ports only if a node has to join."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """`up` and `doctor` warn once about features that the nodes' kernels lack."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from dataclasses import dataclass, field

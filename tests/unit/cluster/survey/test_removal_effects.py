@@ -1,7 +1,5 @@
 """What the removal of nodes stops, moves and deletes, and who must approve it."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping, Sequence
 from typing import Any

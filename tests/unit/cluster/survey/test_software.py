@@ -1,7 +1,5 @@
 """The survey after a playbook starts only the programs that have changed since it read them."""
 
-from __future__ import annotations
-
 import subprocess
 from datetime import datetime, timedelta
 

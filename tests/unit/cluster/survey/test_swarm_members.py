@@ -1,7 +1,5 @@
 """A swarm is adopted only with all its members."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

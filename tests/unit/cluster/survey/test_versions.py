@@ -1,7 +1,5 @@
 """The cluster's record of its versions follows the nodes, and guards installations."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Backups of the swarm: their contents, and errors for damaged ones."""
 
-from __future__ import annotations
-
 import dataclasses
 import io
 import tarfile

@@ -1,7 +1,5 @@
 """Operations on the swarm, with simulated responses from the managers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from types import SimpleNamespace

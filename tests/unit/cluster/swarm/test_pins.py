@@ -1,7 +1,5 @@
 """Finding the nodes with a service's data, and pinning the service to them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """What a restart of Docker does to tasks and containers, and what it waits for."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

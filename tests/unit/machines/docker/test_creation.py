@@ -1,7 +1,5 @@
 """Create a container while the Engine is still processing a request from a killed command."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

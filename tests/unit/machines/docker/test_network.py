@@ -1,7 +1,5 @@
 """A cluster has one network, although its machines are created side by side."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The node image's recipe and name."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

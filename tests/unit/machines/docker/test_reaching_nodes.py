@@ -1,7 +1,5 @@
 """Connections to nodes, and to Engines whose networks this machine cannot reach."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Check an Engine's resources and the owners of its objects, and parse the state of a node."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """An Engine may take longer for a whole image than the timeout of other requests."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

@@ -1,7 +1,5 @@
 """Build a Vagrant box, without a real hypervisor."""
 
-from __future__ import annotations
-
 import struct
 import tarfile
 from pathlib import Path

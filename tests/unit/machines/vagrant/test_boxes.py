@@ -1,7 +1,5 @@
 """Images and their boxes, and the choice of a driver, with fake Vagrant and VirtualBox commands."""
 
-from __future__ import annotations
-
 import hashlib
 import ipaddress
 import struct

@@ -1,7 +1,5 @@
 """The vagrant driver, with fake Vagrant and libvirt commands."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import socket

@@ -1,7 +1,5 @@
 """Vagrant's providers, networks and boxes, with a fake VBoxManage."""
 
-from __future__ import annotations
-
 import ipaddress
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Run the Vagrantfile in Ruby, and record its settings for libvirt. tests/vm boots the result."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

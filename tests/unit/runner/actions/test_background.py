@@ -1,7 +1,5 @@
 """Tasks with ``async``, whose jobs outlive the connection."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.errors import Unreachable

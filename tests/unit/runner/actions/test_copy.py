@@ -1,7 +1,5 @@
 """The copy action sends files, folders and text to a node."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The debug and assert actions evaluate expressions and report the results."""
 
-from __future__ import annotations
-
 from tests.unit.runner.harness import Project
 
 

@@ -1,7 +1,5 @@
 """The docker_stack action reads compose files on the node and deploys them."""
 
-from __future__ import annotations
-
 import base64
 import json
 import tempfile
@@ -12,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from provision.old_names import stacks as old_stacks
 
 from provision.access import homes
 from provision.access.view import ClusterView
@@ -19,7 +18,6 @@ from provision.agent.docker.connection import connect
 from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleTask
 from provision.errors import TaskFailed
-from provision.old_names import stacks as old_stacks
 from provision.stacks import commands, executor
 from provision.stacks.project import read_stack
 from provision.stacks.request import DeployOptions

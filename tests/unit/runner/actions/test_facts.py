@@ -1,7 +1,5 @@
 """The gather_facts and set_fact actions set the variables of a host."""
 
-from __future__ import annotations
-
 from tests.unit.runner.harness import Project
 
 

@@ -1,7 +1,5 @@
 """The fetch action stores files of a node on the controller."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.unit.runner.harness import Project

@@ -1,7 +1,5 @@
 """The include_tasks and include_vars actions load files while a play runs."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.report.record import Recorder

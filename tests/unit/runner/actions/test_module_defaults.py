@@ -1,7 +1,5 @@
 """Actions take the ``module_defaults`` of the module that they select."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The reboot and wait_for_connection actions wait until a host accepts a new session."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from provision.errors import Unreachable

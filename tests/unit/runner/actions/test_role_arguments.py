@@ -1,7 +1,5 @@
 """The errors that an argument specification reports."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

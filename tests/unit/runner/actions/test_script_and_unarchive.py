@@ -1,7 +1,5 @@
 """The script and unarchive actions use files of the controller and support ``creates``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The paths that `synchronize` passes to rsync."""
 
-from __future__ import annotations
-
 from provision.runner.actions.synchronize import _remote
 from provision.transport.target import Target
 from tests.unit.runner.harness import Project

@@ -1,7 +1,5 @@
 """The template action and lookup render files on the controller."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A connection of a rehearsal leads to one of its machines, whatever a playbook asks for."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Variables, keywords and options determine the connection to a host."""
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Connections that are opened while a playbook is being read."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Iterator

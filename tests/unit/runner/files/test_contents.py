@@ -1,7 +1,5 @@
 """The controller keeps one copy of a large file in memory for all hosts."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import threading

@@ -1,7 +1,5 @@
 """Folders of the controller are divided into parts and read once for all hosts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Foreign modules: their files, parameters and results."""
 
-from __future__ import annotations
-
 import json
 import stat
 import textwrap

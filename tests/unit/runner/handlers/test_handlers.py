@@ -1,7 +1,5 @@
 """Handlers run as in ansible-core 2.19."""
 
-from __future__ import annotations
-
 from provision.runner.events import TaskStarted, Traced, Warned
 from tests.unit.runner.harness import Project
 

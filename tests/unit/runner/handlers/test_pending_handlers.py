@@ -1,7 +1,5 @@
 """If a run fails before its notified handlers, the next run executes them."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 Expectations were taken from runs of ansible-core 2.19.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from provision.errors import ProvisionError

@@ -1,7 +1,5 @@
 """Keywords and options that select hosts, such as serial, run_once, throttle and --limit."""
 
-from __future__ import annotations
-
 import threading
 import time
 

@@ -3,8 +3,6 @@
 https://docs.ansible.com/ansible/latest/playbook_guide/playbooks_tags.html
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tasks see the controller's files as if nothing were sent early, whichever host writes them."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections import deque

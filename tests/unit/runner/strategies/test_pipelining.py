@@ -1,7 +1,5 @@
 """Tasks that are sent early need fewer round trips and have the same effect."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

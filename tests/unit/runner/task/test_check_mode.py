@@ -1,7 +1,5 @@
 """Check mode continues although it does not know the output of commands."""
 
-from __future__ import annotations
-
 from tests.unit.runner.harness import Project, Recorded
 
 COMMAND = """

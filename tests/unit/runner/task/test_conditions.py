@@ -1,7 +1,5 @@
 """when, loop, until, changed_when, failed_when and register work as in ansible-core 2.19."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Check mode predicts no change for a task whose real run gets an error that it expects."""
 
-from __future__ import annotations
-
 import pytest
 
 MISSING = "'{{ playbook_dir }}/missing/file'"

@@ -1,7 +1,5 @@
 """A keyword that renders to `omit` has the same effect as one that is not written."""
 
-from __future__ import annotations
-
 import json
 import threading
 from typing import Any

@@ -1,7 +1,5 @@
 """The runner resolves and checks the arguments and settings of a task before it runs."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.errors import PlaybookError

@@ -1,7 +1,5 @@
 """Variables have the same precedence as in ansible-core 2.19."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

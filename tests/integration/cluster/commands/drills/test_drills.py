@@ -5,8 +5,6 @@ to move the tasks of a lost leader. `consul-leader` runs on the cluster of the C
 `rolling-restart` is the slowest drill, and runs only in the soak test.
 """
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Run `machine create` twice in parallel, for two clusters in one workspace."""
 
-from __future__ import annotations
-
 import json
 import uuid
 from collections.abc import Iterator

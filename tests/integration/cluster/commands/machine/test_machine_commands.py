@@ -3,8 +3,6 @@
 The tests use the same two machines and depend on their order. The last test removes the machines.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -3,8 +3,6 @@
 The server is a container of another cluster, connected to the first cluster's network.
 """
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 import uuid

@@ -3,8 +3,6 @@
 The tests share one cluster with two drivers and depend on their order. The last test removes it.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import socket

@@ -1,7 +1,5 @@
 """The containers and volumes of an Engine that does not run."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

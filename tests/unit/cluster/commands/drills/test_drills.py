@@ -1,7 +1,5 @@
 """Drills: permission, choice of the node, repair of faults, and reports."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import replace

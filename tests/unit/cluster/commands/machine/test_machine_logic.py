@@ -1,7 +1,5 @@
 """Options, templates and paths of the commands for single machines."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

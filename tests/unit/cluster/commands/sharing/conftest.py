@@ -1,7 +1,5 @@
 """Provide a cluster without machines."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

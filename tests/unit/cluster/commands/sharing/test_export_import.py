@@ -1,7 +1,5 @@
 """Export and import of clusters between workspaces."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from pathlib import Path

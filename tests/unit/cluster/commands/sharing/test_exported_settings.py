@@ -1,7 +1,5 @@
 """A takeover keeps the cluster's settings, and lets none of them act on this machine unseen."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.cluster.commands.sharing import sealed

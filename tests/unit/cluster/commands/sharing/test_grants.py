@@ -1,7 +1,5 @@
 """Grants: keys, certificates, and revocations that do not affect other people."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An export carries the way to a server, but never an option of ssh."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Encryption of exports."""
 
-from __future__ import annotations
-
 import pytest
 
 from provision.cluster.commands.sharing import sealed

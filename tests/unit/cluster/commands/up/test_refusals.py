@@ -1,7 +1,5 @@
 """`up` decides from a snapshot of plain data. These tests reach no node."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

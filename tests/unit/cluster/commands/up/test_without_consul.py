@@ -1,7 +1,5 @@
 """A cluster that is declared without Consul stays that way, and commands leave Consul alone."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 
