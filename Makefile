@@ -114,7 +114,7 @@ lint: $(VENV)/.installed ## Check formatting, types, import layers, security and
 	$(VENV)/bin/lint-imports
 	$(VENV)/bin/bandit --quiet --configfile pyproject.toml --severity-level medium --recursive provision
 	$(PYTHON) scripts/audit-dependencies
-	$(VENV)/bin/mkdocs build --strict --quiet
+	$(VENV)/bin/mkdocs build --strict
 
 test-fast: $(VENV)/.installed # Run the fastest checks and unit tests
 	$(VENV)/bin/ruff format --check .
