@@ -18,10 +18,10 @@ from pathlib import Path
 from provision.agent.cluster.survey.owner import MARK
 from provision.cli.app import run
 from provision.cluster.cluster import Cluster
-from provision.cluster.model.shape import Shape
 from provision.cluster.steps import ownership
 from provision.errors import MachineError
 from provision.machines.store import ClusterStore
+from tests.declarations import declared
 from tests.simulator.agents import Agents
 from tests.simulator.driver import Driver
 from tests.simulator.images import digest_of
@@ -75,7 +75,7 @@ class Lab:
         return self[1].swarm
 
     def form(self, *, nodes=3, managers=1, consul=False, driver="fake"):
-        declaration = Shape(nodes, managers, has_consul=consul).declaration("lab")
+        declaration = declared(nodes, managers, has_consul=consul)
         if driver == "static":
             declaration = declaration.with_nodes(
                 replace(n, driver=driver, image=f"root@127.0.0.{n.index}")

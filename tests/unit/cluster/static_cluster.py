@@ -4,16 +4,17 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.model.shape import Shape
+from provision.cluster.model.declaration import Declaration
 from provision.machines.driver import Endpoint
 from provision.machines.registry import get_driver
 from provision.machines.store import ClusterStore
+from tests.declarations import declared
 
 
 def static_cluster(
     folder: Path,
     endpoints: Mapping[str, Endpoint],
-    shape: Shape | None = None,
+    declaration: Declaration | None = None,
     *,
     name: str = "lab",
     subnet: str | None = None,
@@ -21,7 +22,7 @@ def static_cluster(
     """Create, save and return a cluster with the given endpoints."""
     cluster = Cluster(
         store=ClusterStore(folder, name),
-        declaration=(shape or Shape(nodes=1, managers=1)).declaration(name),
+        declaration=declaration or declared(1, 1, cluster=name),
         driver=get_driver("static", {}),
         driver_options={},
         subnet=subnet,
