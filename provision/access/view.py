@@ -29,6 +29,8 @@ __all__ = [
     "NoAnswer", "Node", "Nodes",
 ]  # fmt: skip
 
+_GET_RESPONSE = "get an HTTP response"
+
 
 @dataclass(frozen=True)
 class ClusterView:
@@ -82,7 +84,7 @@ class ClusterView:
         """Run a program on a node."""
         return self.access.run(node.name, shlex.join(command), stdin)
 
-    def output(self, node: Node, *command: str, action: str, stdin: str = "") -> str:
+    def output(self, node: Node, *command: str, action: str = "", stdin: str = "") -> str:
         """Run a program on a node and return its standard output.
 
         Parameters:
@@ -91,7 +93,7 @@ class ClusterView:
         Raises:
             NoAnswer: its exit status is not 0.
         """
-        return _output(self.run(node, *command, stdin=stdin), node, action)
+        return _output(self.run(node, *command, stdin=stdin), node, action or f"run {command[0]}")
 
     def probe(self, node: Node, function: str, *arguments: Any, action: str) -> Any:
         """Call a function of ``provision.agent.probe`` on a node and return its result.
@@ -131,7 +133,12 @@ class ClusterView:
         return []
 
     def http(
-        self, node: Node, request: HttpRequest, *, action: str, any_status: bool = False
+        self,
+        node: Node,
+        request: HttpRequest,
+        *,
+        action: str = _GET_RESPONSE,
+        any_status: bool = False,
     ) -> str:
         """Send an HTTP request from a node to itself and return the response's body.
 
@@ -155,7 +162,7 @@ class ClusterView:
             raise error
         return response.body
 
-    def json(self, node: Node, request: HttpRequest, *, action: str) -> Any:
+    def json(self, node: Node, request: HttpRequest, *, action: str = _GET_RESPONSE) -> Any:
         """Like ``http``, but decode the body. Also raises NoAnswer if the body is not JSON."""
         body = self.http(node, request, action=action)
         try:
