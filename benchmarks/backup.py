@@ -6,8 +6,6 @@ Then measure the node's memory and the pause for many files. The node has 512 Mi
 benchmarks/backup.py [--rounds N] [--megabytes N] [--files N]
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

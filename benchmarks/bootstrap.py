@@ -13,8 +13,6 @@ an earlier revision is only printed, because the saved results describe today's 
 Do not compare absolute times of different runs. Quote the ratios.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

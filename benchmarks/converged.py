@@ -8,8 +8,6 @@ with each SSH client, and with a full and an empty template cache. ``ssh host tr
 once shows the logins. All contenders use the same nodes and take turns in one run.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 from dataclasses import replace

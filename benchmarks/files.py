@@ -8,8 +8,6 @@ With ``--small 0``, only the large file is measured.
 Ansible copies a folder file by file. It therefore gets a smaller folder, and its time is scaled up.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

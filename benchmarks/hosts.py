@@ -9,8 +9,6 @@ time and memory are more meaningful than the elapsed time. sshd is in the packag
 Results are written after each number of hosts.
 """
 
-from __future__ import annotations
-
 import argparse
 import getpass
 import json

@@ -7,8 +7,6 @@ The result is a number of round trips: (time with the proxy - time without it) /
 a busy machine, a higher latency gives more precise results.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -9,8 +9,6 @@ node image, is not measured. The CPU time is the whole machine's, and must not g
 Do not compare absolute times of different runs. Quote the ratios.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -7,8 +7,6 @@ Without folders, the roles are those of DebOps, from PyPI. All contenders take t
 nodes. The results for folders are printed, but not saved.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

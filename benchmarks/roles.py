@@ -4,8 +4,6 @@
 benchmarks/roles.py [--rounds N]
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

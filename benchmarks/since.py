@@ -7,8 +7,6 @@ The role installs nginx on three plain machines, and the edit changes one line o
 Both tools play the edit twice. The round that fills provision's cache is not measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -4,8 +4,6 @@
 benchmarks/startup.py [--rounds N]
 """
 
-from __future__ import annotations
-
 import argparse
 
 from common import peers

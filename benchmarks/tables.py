@@ -4,8 +4,6 @@
 benchmarks/tables.py
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Draw horizontal bar charts as SVG without a plotting library."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from xml.sax.saxutils import escape
 

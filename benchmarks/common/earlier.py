@@ -1,7 +1,5 @@
 """Install an earlier revision of provision, which uses the current Python and libraries."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from dataclasses import dataclass, field

@@ -6,8 +6,6 @@ start. Like `bootstrap`, it ends when all Consul servers accept a token.
 It uses no SSH, examines nothing, and handles no error. All nodes have to be managers.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """Describe the machine on which a benchmark ran."""
 
-from __future__ import annotations
-
 import os
 import platform
 from pathlib import Path

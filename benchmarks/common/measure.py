@@ -1,7 +1,5 @@
 """Measure commands in turns, so that other load on the machine affects all of them."""
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

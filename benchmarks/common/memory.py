@@ -1,7 +1,5 @@
 """Measure the memory of a command and all its child processes."""
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 

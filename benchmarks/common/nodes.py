@@ -1,7 +1,5 @@
 """Create container nodes for a benchmark, and remove them afterwards."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ All tools run on the same Python. It is the newest on the PATH, because the newe
 needs a newer one than provision does.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

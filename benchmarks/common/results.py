@@ -1,7 +1,5 @@
 """Save and print the result of a benchmark: a table, a JSON file and a chart."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Mapping

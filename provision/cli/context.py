@@ -2,7 +2,6 @@
 
 import os
 import re
-import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -169,10 +168,6 @@ class Settings:
         if self.named in (None, DEFAULT_CLUSTER):
             return text
         return _COMMAND.sub(f"provision --cluster {self.named} ", text)
-
-    @property
-    def colored(self) -> bool:
-        return sys.stdout.isatty() if self.color is None else self.color
 
 
 _latest = [Settings()]

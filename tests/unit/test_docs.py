@@ -1,7 +1,5 @@
 """The documentation names only commands, settings, messages, files and functions that exist."""
 
-from __future__ import annotations
-
 import ast
 import os
 import re

@@ -119,10 +119,6 @@ class Scenario:
         (scratch / config.FILE).write_text(yaml.safe_dump(resolved), encoding="utf-8")
 
     @property
-    def has_checks(self) -> bool:
-        return any(step.name in ("verify", "testinfra") for step in self.steps)
-
-    @property
     def teardown(self) -> list[Step]:
         """Return the last steps, which remove what the scenario has created outside of nodes."""
         return [*takewhile(lambda s: s.name in ("cleanup", "destroy"), self.steps[::-1])][::-1]

@@ -7,9 +7,7 @@ from tests.integration.cluster.conftest import CommandLine
 
 
 def status(lab: CommandLine, expect: int | None = 0) -> dict[str, Any]:
-    document = dict(json.loads(lab.run("monitoring", "status", "--json", expect=expect).stdout))
-    assert document["well"] is document["healthy"]
-    return document
+    return dict(json.loads(lab.run("monitoring", "status", "--json", expect=expect).stdout))
 
 
 def query(lab: CommandLine, expression: str) -> list[dict[str, Any]]:

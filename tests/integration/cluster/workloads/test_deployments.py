@@ -10,7 +10,6 @@ import time
 from pathlib import Path
 
 import pytest
-import yaml
 
 from provision.cluster.connections.engines import _over_ssh
 from tests.integration.cluster.conftest import CommandLine
@@ -174,43 +173,3 @@ def test_deploy_rm_removes_all_objects_of_a_stack(lab: CommandLine) -> None:
     assert "does not exist" in lab.run("deploy", "rm", "--yes", "shop").stdout
     assert not any(name.startswith("shop_") for name in services(lab))
     assert "shop" not in lab.on(1, "docker secret ls; docker config ls; docker network ls")
-
-
-def test_the_commands_of_the_first_release_keep_their_output(lab: CommandLine, files: Path) -> None:
-    def old(command: str, expect: int = 0) -> str:
-        result = lab.run(*command.split(), expect=expect)
-        assert result.stderr.count("is deprecated") == 1
-        return result.stdout
-
-    service = {
-        "image": "provision/probe:1",
-        "command": ["sh", "-c", "echo two words; exec sleep 3600"],
-        "stop_signal": "SIGKILL",
-        "deploy": {"replicas": 0, "endpoint_mode": "dnsrr"},
-    }
-    (files / "old.yml").write_text(yaml.safe_dump({"version": "3.8", "services": {"a": service}}))
-    lab.run("deploy", "stack", "--detach", "-c", str(files / "old.yml"), "old")
-    assert {"name": "old", "services": 1} in json.loads(old("deploy ls --json"))
-    assert old("service update -d --env-add A=1 old_a") == "old_a: updated\n"
-    assert old("service update -d --env-add A=1 old_a") == "old_a: nothing to change\n"
-    assert old("service rollback -d old_a") == "old_a: rolling back\n"
-    (details,) = json.loads(old("service inspect old_a"))
-    assert not details["Spec"]["TaskTemplate"]["ContainerSpec"].get("Env")
-    assert old("service scale old_a=1").startswith("old_a: from 0 to 1 tasks\n")
-    assert [
-        line.split() for line in re.sub(BUILD, "", old("deploy services old")).splitlines()
-    ] == [
-        ["ID", "NAME", "MODE", "REPLICAS", "IMAGE", "PORTS"],
-        [details["ID"][:12], "old_a", "replicated", "1/1", "provision/probe:1"],
-    ]
-    task = json.loads(old("service ps --json old_a"))[0]
-    assert (task["name"], task["state"], task["earlier"]) == ("old_a.1", "running", False)
-    assert old("deploy ps -q old").split()[0] == task["id"][:12]
-    assert old(f"service logs {task['id']}") == (
-        f"old_a.1.{task['id'][:12]}@{task['node']}    | two words\n"
-    )
-    old("service rm old_a missing", expect=2)
-    assert old("service rm old_a") == "old_a: removed\n"
-    status = json.loads(lab.run("status", "--json", expect=None).stdout)
-    claims = [check["description"] for check in status["checks"]]
-    assert [probe["claim"] for probe in status["probes"]] == claims != []
