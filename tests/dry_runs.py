@@ -13,12 +13,11 @@ from provision.cli.app import cli
 
 READING = """plan, status, verify, ls, env, inventory, explain, node ls, swarm tokens, consul env,
 consul ui, consul backup, cluster export, cluster grants, cluster backups, monitoring status,
-monitoring ui, deploy ls, deploy ps, deploy services, service ls, service ps, service inspect,
-service logs, machine ls, machine env, machine config, machine active, machine ip, machine url,
+monitoring ui, machine ls, machine env, machine config, machine active, machine ip, machine url,
 machine status, machine inspect, machine version, deploy releases, snapshot ls"""
 WITHOUT_CLUSTER = """init, use, doc, doctor, completion, consul certificates, image node,
 image bake, image box, image prepare, image ls, image rm, image prune, image pack"""
-RUNNING_THE_USERS_OWN = """ssh, scp, docker, consul run, play, run, test, rehearse, machine ssh,
+RUNNING_THE_USERS_OWN = """ssh, scp, docker, play, run, test, rehearse, machine ssh,
 machine scp, machine mount, deploy exec"""
 EXEMPT = {
     name.strip() for name in f"{READING},{WITHOUT_CLUSTER},{RUNNING_THE_USERS_OWN}".split(",")
