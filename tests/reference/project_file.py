@@ -133,7 +133,6 @@ def page() -> Iterator[str]:
             for role in (*SECTIONS, "monitoring")
             for name, spec in role_variables(role).items()
             if name not in with_key | SET_BY_PROVISION
-            and not spec["description"].startswith("Deprecated")
         ),
     )
 
