@@ -83,7 +83,7 @@ def rm(
 ) -> None:
     """Remove machines and all data on them.
 
-    An adopted server is only removed from the cluster, and does not change.
+    An adopted server keeps its data. It only loses the access that the cluster has opened.
     """
     if not names:
         raise UsageError(
