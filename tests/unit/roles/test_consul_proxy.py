@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.roles.test_consul import ROLE
+from tests.unit.roles.test_consul import ROLE, value
 
 
 @pytest.fixture
@@ -26,3 +26,14 @@ def test_the_route_to_a_client_decides_whether_it_is_served(proxy: dict[str, Any
 def test_the_proxy_listens_only_on_a_bridge(proxy: dict[str, Any], address: str) -> None:
     with pytest.raises(SystemExit, match="consul_dns_container_address"):
         proxy["main"](address)
+
+
+@pytest.mark.parametrize("has_proxy", [True, False])
+@pytest.mark.parametrize(
+    ("setting", "wanted"),
+    [(True, True), ("yes", True), ("false", False), (["web"], None), (3, None)],
+)
+def test_only_a_boolean_switches_consuls_proxy(setting, wanted, has_proxy):
+    unit = {"stat": {"exists": has_proxy}}
+    result = value("consul_wants_proxy", consul_containers=setting, consul_proxy_unit=unit)
+    assert result is (has_proxy if wanted is None else wanted)

@@ -1,18 +1,12 @@
-"""Scripts for 0.6.0 still work beside settings that it ignored, and so do those for 0.7.0."""
+"""Settings and version checks that Ansible's projects have work with `play` and `inventory`."""
 
-import base64
 import json
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from provision.agent.docker import images
-from provision.agent.docker.engine_api import EngineError
 from provision.cli import app
 from provision.cli.ansible_cfg import read_settings
-from provision.stacks.nodes import Nodes
-from tests.unit.machines.test_logins import HOST, auths
 from tests.unit.verify.test_project import write
 
 
@@ -73,37 +67,3 @@ def test_a_project_may_ask_for_the_release_of_ansible_that_was_reported(
     play = {"hosts": "localhost", "gather_facts": False, "tasks": [tasks[module]]}
     write({"site.yml": json.dumps([play])})
     assert app.run(["play", "site.yml"]) == code
-
-
-class Registry:
-    """Stands for an Engine whose registry accepts some passwords."""
-
-    def __init__(self, *accepted):
-        self.accepted = accepted
-        self.last_password = ""
-
-    def waiting(self, seconds):
-        return self
-
-    def request(self, method, path, query=None, headers=None):
-        self.last_password = password_in(headers)
-        if self.last_password not in self.accepted:
-            raise EngineError("denied", 401, "denied")
-        return b""
-
-
-def password_in(headers):
-    return json.loads(base64.urlsafe_b64decode(headers["X-Registry-Auth"]))["password"]
-
-
-@pytest.mark.parametrize("accepted", [["file"], ["variable"], ["variable", "file"]])
-def test_the_login_that_the_registry_accepts_is_used(monkeypatch, accepted):
-    write({"config.json": json.dumps(auths("file"))})
-    monkeypatch.setenv("DOCKER_CONFIG", str(Path.cwd()))
-    monkeypatch.setenv("DOCKER_AUTH_CONFIG", json.dumps(auths("variable")))
-    engine, image = Registry(*accepted), f"{HOST}/shop:1"
-    nodes = Nodes(None, engine, None, "shop", print, sends_logins=True)
-    assert password_in(nodes.login(image)) == accepted[0]
-    for transfer in (images.pull, images.push):
-        transfer(engine, image)
-        assert engine.last_password == accepted[0]

@@ -1,4 +1,4 @@
-"""The owner's limits for containers pass `verify`, as in 0.6.0, and faults fail, as in 0.7.0.
+"""The owner's limits for containers pass `verify`, and faults fail.
 
 Shell scripts stand for the node's programs, and print rules in the form of nft and iptables-save.
 """

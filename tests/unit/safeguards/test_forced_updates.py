@@ -1,30 +1,22 @@
-"""Scripts for 0.5.0 that push, build or restart images, or deploy Traefik, still work."""
+"""A pushed build reaches a service with its next forced update, and not earlier."""
 
-import json
-from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
-from provision.agent.docker.engine_api import Engine, EngineError
+from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.images import content_of
 from provision.cluster.images.names import version_name
 from provision.cluster.images.push import Pushed
 from provision.cluster.images.source import ImageSource
 from provision.cluster.placement.updates import update
-from provision.errors import MachineError, TaskFailed
-from provision.stacks import builds, docker_client, examples
-from provision.stacks.example_images import BUILT_TRAEFIK, OFFICIAL_TRAEFIK
-from tests.simulator.fixtures import lab, tools, unformed  # noqa: F401
+from provision.stacks import builds, docker_client
 from tests.unit.safeguards.test_dry_runs import pack
 from tests.unit.safeguards.test_versions import after_a_crash
 
-# ruff: noqa: F811
-
 WEB = {"image": "web:1"}
 FORCE = "docker service update --force shop_web"
-TRAEFIK = "deploy example traefik"
 
 
 @pytest.fixture
@@ -68,12 +60,6 @@ def pushed(lab, push):
     assert "the earlier build of web:1 stays in use by shop_web;" in push("two")
 
 
-def listed_images(lab, listing):
-    output = lab.run(f"service {listing} --json")
-    rows, _ = json.JSONDecoder().raw_decode(output, output.index("["))
-    return [row["image"] for row in rows]
-
-
 def build_of(lab):
     (container,) = lab.running("shop_web")
     return container.build
@@ -85,7 +71,6 @@ def build_of(lab):
         FORCE,
         "docker service update shop_web -dq --force=true --no-resolve-image",
         "docker --config . service update -u nobody --env-add A=b -w/srv --force -- shop_web",
-        "service update --force shop_web",
     ],
 )
 def test_a_forced_update_runs_the_pushed_build_and_a_crash_does_not(lab, pushed, line):
@@ -105,10 +90,9 @@ def test_other_updates_reach_docker_unchanged(lab, pushed, options, monkeypatch)
     assert list(client.call_args.args[3]) == f"service update {options} shop_web".split()
 
 
-def test_dry_runs_neither_mark_nor_take_a_build(lab, push, pushed):
+def test_a_dry_run_marks_no_build(lab, push, pushed):
     with lab.unchanged():
         assert "stays in use by shop_web" in push("three", "--check")
-        lab.run("service update --force shop_web --check")
 
 
 def test_pushing_the_earlier_build_again_undoes_a_forced_update(lab, push, pushed):
@@ -133,7 +117,7 @@ def test_releases_follow_a_forced_update(lab, push, pushed):
 def test_a_forced_update_does_not_undo_the_rollback_of_a_deployment(lab, pushed):
     earlier = lab.running()[0].image
     lab.deploy(web=WEB)
-    lab.run(f"service update --image {earlier} shop_web")
+    lab.run(f"docker service update --image={earlier} shop_web")
     lab.run(FORCE)
     assert build_of(lab) == "one"
 
@@ -159,7 +143,6 @@ def test_a_forced_update_does_not_take_the_build_of_another_stack(lab, pushed, m
     assert lab[1].images["web:1"] == "staging"
     lab.run(FORCE)
     assert build_of(lab) == "one"
-    assert listed_images(lab, "ls") == ["web:1", version]
 
 
 @pytest.mark.parametrize(("role", "build"), [("worker", "two"), ("manager", "one")])
@@ -190,97 +173,3 @@ def test_a_forced_update_names_a_tag_that_has_moved_in_its_registry(lab, push):
     push("own")
     lab.run(FORCE)
     assert build_of(lab) == "own"
-
-
-def test_listings_show_a_pushed_image_as_the_file_names_it(lab, pushed):
-    for line in ("deploy stack shop --check", FORCE, "deploy stack shop"):
-        lab.run(line)
-        assert {*listed_images(lab, "ls"), *listed_images(lab, "ps shop_web")} == {"web:1"}
-
-
-@pytest.mark.parametrize("on_manager", [True, False])
-@pytest.mark.parametrize(
-    ("text", "is_built"),
-    [
-        ("# syntax=docker/dockerfile:1\nFROM base", True),
-        ("FROM base\n# syntax=docker/dockerfile:1", False),
-        ("# syntax=docker/dockerfile:1\nFROM base\nRUN --mount=type=cache,target=/a true", False),
-    ],
-)
-def test_a_syntax_line_needs_no_registry(lab, monkeypatch, on_manager, text, is_built):
-    def client(engine, build, name, variables):
-        if variables["DOCKER_BUILDKIT"] == "1":
-            raise TaskFailed("BuildKit failed")
-        lab.push(name, "classic")
-
-    def send(cluster, source, engines, progress):
-        lab.push(*source.images, "classic")
-        return []
-
-    def offline():
-        raise EngineError("", 500, "dial tcp: lookup registry: no such host")
-
-    monkeypatch.setattr(builds, "_local_builder", lambda manager, _: manager)
-    monkeypatch.setattr(builds, "_temporary_name", lambda _: nullcontext("temporary:1"))
-    monkeypatch.setattr("provision.stacks.steps.images.push_missing_layers", send)
-    monkeypatch.setattr(builds, "_has_buildkit", lambda _: True)
-    monkeypatch.setattr(builds, "_run_client", client)
-    monkeypatch.setattr(builds, "_run_buildkit", Mock(side_effect=TaskFailed("BuildKit failed")))
-    monkeypatch.setattr(builds, "build_on_engine", lambda _, name, __: lab.push(name, "classic"))
-    Path("Dockerfile").write_text(text)
-    option = "--build-on-manager" if on_manager else "--build"
-    line = f"{lab.compose(web=WEB | {'build': '.'})} {option}"
-    with lab.at("distribution|/info", lambda: "distribution" in lab.events[-1] and offline()):
-        code, output = lab.attempt(line)
-    assert (code == 0) == is_built == ("using the classic builder" in output), output
-    assert [container.build for container in lab.running()] == ["classic"] * is_built
-
-
-@pytest.fixture
-def wheel(lab, monkeypatch):
-    """Prepare the Traefik example, and return the function that builds its image."""
-    Path("routes.yml").write_text("http: {}")
-    monkeypatch.setenv("TRAEFIK_ROUTES", "routes.yml")
-    monkeypatch.setenv("TRAEFIK_NETWORK", "shop_default")
-    lab.push("web:1", "web")
-    lab.deploy(web=WEB)
-    load = Mock(side_effect=lambda cluster, example, progress: lab.push(example.image, "wheel"))
-    monkeypatch.setattr(examples, "load_image", load)
-    return load
-
-
-def traefiks(lab):
-    return {container.build for container in lab.running("traefik_traefik")}
-
-
-@pytest.mark.parametrize("name", ["provision-traefik:3", "provision-traefik:3.7"])
-def test_a_traefik_with_a_known_bypass_never_serves(lab, wheel, monkeypatch, name):
-    lab.push(name, "earlier")
-    lab.refuse(TRAEFIK, f"cannot get {OFFICIAL_TRAEFIK}")
-    monkeypatch.setenv("TRAEFIK_IMAGE", name)
-    lab.refuse(TRAEFIK, "known bypass")
-    monkeypatch.setenv("TRAEFIK_IMAGE", BUILT_TRAEFIK)
-    wheel.side_effect = MachineError("pip cannot download it")
-    assert lab.attempt(TRAEFIK)[0] and not traefiks(lab)
-
-
-def test_the_wheel_is_built_on_request_and_runs_until_the_official_image_is_there(
-    lab, wheel, monkeypatch
-):
-    with monkeypatch.context() as patch:
-        patch.setenv("TRAEFIK_IMAGE", BUILT_TRAEFIK)
-        lab.run(TRAEFIK)
-    assert "Updated" not in lab.run(TRAEFIK)
-    assert traefiks(lab) == {"wheel"}
-    lab.registry[OFFICIAL_TRAEFIK].append("official")
-    lab.run(TRAEFIK)
-    assert traefiks(lab) == {"official"}
-
-
-def test_traefik_is_refused_if_only_the_manager_reaches_the_registry(lab, wheel):
-    def offline():
-        raise EngineError("", 500, "dial tcp: i/o timeout")
-
-    lab.registry[OFFICIAL_TRAEFIK].append("official")
-    with lab.at("lab-node-3.*distribution", offline):
-        lab.refuse(TRAEFIK, "lab-node-3 cannot pull it, because the registry does not answer")

@@ -1,14 +1,11 @@
-"""Scripts deploy a stack from several files, and data gets a second writer only with a label."""
+"""A stack may come from several files, and data gets a second writer only with a label."""
 
 from pathlib import Path
 
 import pytest
 
 from provision.cluster.executor.other_project import OtherProject
-from tests.simulator.fixtures import lab, shop, tools, unformed
 from tests.simulator.lab import DB
-
-__all__ = ["lab", "shop", "tools", "unformed"]
 
 WEB = {"image": "app:1", "volumes": ["uploads:/uploads"], "environment": {"CLOSES_FILES": "yes"}}
 SHARED = {"labels": {"provision.data": "shared"}}

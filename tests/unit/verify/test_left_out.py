@@ -9,7 +9,6 @@ from provision.testing.discovery import find_tests
 from tests.unit.verify.test_project import BROKEN, PASSING, in_project, run, write  # noqa: F401
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # The tests of the project give warnings.
-
 FAILING = "import pytest\n@pytest.mark.nodes\ndef test_web(host): assert 0\n"
 FILES = {"tests/nodes/test_web.py": FAILING, "tests/test_unit.py": "def test_sum(): pass\n"}
 PLUGINS = {
@@ -109,7 +108,7 @@ def test_strict_settings_fail_no_passing_test():
 
 
 @pytest.mark.parametrize("way", ["keyword", "variable", "conftest"])
-def test_a_script_can_leave_out_a_test(way, monkeypatch):
+def test_a_keyword_a_variable_or_a_conftest_can_leave_out_a_test(way, monkeypatch):
     write(FILES)
     if way == "variable":
         monkeypatch.setenv("PYTEST_ADDOPTS", '-m "not nodes"')

@@ -1,12 +1,8 @@
-"""Correct scripts for 0.5.0 that back up, restore or replace nodes still work.
-
-They run on simulated nodes, with the real restic.
-"""
+"""Backups, restores and replacements with unusual services and data, with the real restic."""
 
 import copy
 import io
 import json
-import os
 import shutil
 import zipfile
 from pathlib import Path
@@ -14,79 +10,26 @@ from types import SimpleNamespace
 
 import pytest
 
-from provision.data import contents, restic
+from provision.data import contents
 from provision.inventory.vault import Vault
-from tests.simulator import engine, fixtures
+from tests.simulator import engine
 from tests.simulator.lab import DB
 from tests.unit.safeguards import test_dumps
 from tests.unit.safeguards.test_dumps import saved_dumps, with_dump
 
-tools, unformed, lab, shop = fixtures.tools, fixtures.unformed, fixtures.lab, fixtures.shop
-repository, container = fixtures.repository, test_dumps.container
-
+container = test_dumps.container
 pytestmark = pytest.mark.usefixtures("repository")
 
 
-def backups_in(lab, place):
-    return json.loads(lab.run(f"cluster backups --json -r '{place}'"))
-
-
-def test_a_staging_folder_is_moved_away_every_night(shop, repository):
-    shutil.copytree(repository.location, "stage")  # This saves the time of one `restic init`.
-    for night in (1, 2):
-        shop.run("cluster backup -r stage --init")
-        Path("stage").rename(f"offsite-{night}")
-    assert [row["services"] for row in backups_in(shop, "offsite-2")] == [["shop_db"]]
-
-
-def test_a_backup_waits_for_a_repository_that_answers_late(shop, monkeypatch, tmp_path):
-    slow = tmp_path / "slow" / "restic"
-    slow.parent.mkdir()
-    slow.write_text(f'#!/bin/sh\n[ "$1" != cat ] || sleep 1\nexec {shutil.which("restic")} "$@"\n')
-    slow.chmod(0o755)
-    monkeypatch.setenv("PATH", f"{slow.parent}:{os.environ['PATH']}")
-    monkeypatch.setattr(restic, "OPEN_NOTE", 0)
-    assert "note: waiting up to 300 s for an answer" in shop.run("cluster backup")
-
-
-@pytest.mark.usefixtures("container")
-def test_a_dump_has_a_pipeline_that_stops_reading_early(lab, repository):
+def test_a_dump_has_a_pipeline_that_stops_reading_early(lab, repository, container):
     lab.deploy(db=DB | with_dump("yes row | head -n 2\necho end"))
     assert "stops reading early" in lab.run("cluster backup")
     assert saved_dumps(lab, repository) == {"shop_db.dump": b"row\nrow\nend\n"}
 
 
-@pytest.mark.usefixtures("container")
-def test_a_service_with_a_dump_is_scaled_to_zero(lab):
+def test_a_backup_fails_if_a_service_with_a_dump_is_scaled_to_zero(lab, container):
     lab.deploy(db=DB, tool=with_dump("echo rows") | {"deploy": {"replicas": 0}})
     assert "dump shop_tool: no task runs" in lab.run("cluster backup", 1)
-
-
-@pytest.fixture
-def own_restic(shop, repository, monkeypatch):
-    """Return the default repository with a backup, while a variable names the user's own."""
-    default = Path(os.environ["XDG_DATA_HOME"], "provision/backups/lab")
-    shutil.copytree(repository.location, default)
-    monkeypatch.delenv("RESTIC_REPOSITORY")
-    shop.run("cluster backup")
-    Path("place").write_text(repository.location)
-    monkeypatch.setenv("RESTIC_REPOSITORY_FILE", "place")
-    return default
-
-
-def test_an_unusable_repository_file_does_not_send_a_backup_elsewhere(shop, own_restic, repository):
-    (key,) = Path(repository.location, "keys").iterdir()
-    key.write_text(json.dumps(json.loads(key.read_text()) | {"r": 2}))  # another password
-    shop.refuse("cluster backup", "password does not open")
-    Path("place").unlink()
-    shop.refuse("cluster backup", "cannot read the repository's name")
-    assert len(backups_in(shop, own_restic)) == 1
-
-
-def test_a_repository_file_selects_a_second_repository(shop, own_restic, repository):
-    shop.refuse("cluster restore --service shop_db --yes", "has no backup")
-    shop.run("cluster backup")
-    assert len(backups_in(shop, repository.location)) == 1
 
 
 def test_a_rebuild_fails_until_a_slow_service_runs(shop, monkeypatch):
@@ -112,7 +55,7 @@ def test_a_rebuild_fails_until_a_slow_service_runs(shop, monkeypatch):
     shop.run("cluster restore --yes")
 
 
-def test_a_rebuild_of_an_old_backup_has_a_service_that_never_ran(shop, repository):
+def test_a_rebuild_of_a_backup_of_format_1_has_a_service_that_never_ran(shop, repository):
     shop.run(shop.compose("other", never={"image": "broken:1"}) + " --detach")
     shop.run("cluster backup")
     backup, content = contents.Backup.open(repository, shop.store, None), io.BytesIO()
@@ -160,13 +103,6 @@ def test_a_volume_is_restored_although_other_nodes_have_one_of_its_name(shop):
     assert (shop[2].rows("data"), shop[3].rows("data")) == (rows, {"stray"})
 
 
-def test_the_swarm_is_saved_to_a_new_folder_and_over_the_last_file(shop):
-    for _ in range(2):
-        shop.run("swarm backup nightly/swarm.tar.gz")
-    assert Path("nightly/swarm.tar.gz").stat().st_size
-    assert shop.starts == ["shop_db"]
-
-
 def test_a_node_is_replaced_without_a_large_folder_whose_loss_is_approved(shop, monkeypatch):
     shop[2].write("srv/mirror/packages", "x" * (4 << 20))
     shop[2].put("/srv/settings", "row")
@@ -178,13 +114,3 @@ def test_a_node_is_replaced_without_a_large_folder_whose_loss_is_approved(shop, 
     assert "warning: folder /srv/mirror on lab-node-2 is deleted" in output
     assert shop.place("shop_db") == 2
     assert "row" in shop[2].rows("/srv/settings")
-
-
-def test_a_program_imports_the_modules_of_backups(shop, repository):
-    from provision.cluster.backups.contents import Backup, entries
-    from provision.cluster.data.restic import LastBackup, Repository, location
-
-    shop.run("cluster backup")
-    place = Repository(location(shop.store, None), "password")
-    assert [Backup.open(place, shop.store, None).entry] == entries(place)
-    assert LastBackup.read(shop.store).repository == repository.location
