@@ -183,6 +183,7 @@ def record_cluster(release: Release) -> None:
     on_node(f"CONSUL_HTTP_TOKEN={token} consul kv put {KEY} {VALUE}; {STORE_DATA}")
     # A manager's certificate is valid for 90 days by default, and a restore needs it.
     on_node("docker swarm ca --rotate --quiet --cert-expiry 170000h >/dev/null")
+    # Both commands encrypt their files with PROVISION_PASSPHRASE.
     release.run("docker", "consul", "backup", release.output / "consul.snap")
     release.run("docker", "swarm", "backup", release.output / "swarm.tar.gz")
 

@@ -5,8 +5,14 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
+from provision.cluster.swarm.backup import read_backup
+from provision.inventory.vault import DEFAULT_ID, Vault
+
 DATA = Path(__file__).parent / "data"
 RELEASES = sorted(folder.name for folder in DATA.glob("*"))
+
+FORMAT_1_EARLY, FORMAT_1 = "ba4b41a", "d951c54f"
+"""The folders of the two builds of 0.1.0. The early one has no provision.yaml."""
 
 ROOT = Path("/tmp/provision-recording")
 """The folder with the workspaces during a recording. Its path is part of the recorded files."""
@@ -14,6 +20,8 @@ ROOT = Path("/tmp/provision-recording")
 CLUSTER = "archived"
 NETWORK = "10.213.77."
 PASSPHRASE = "throwaway passphrase"
+"""The password of the exports, the repository and, from 0.9.0 on, the other backups."""
+
 KEY, VALUE = "recorded/greeting", "hello"
 """An entry in Consul's key-value store."""
 
@@ -79,6 +87,22 @@ WITH_REHEARSAL = [release for release in RELEASES if (DATA / release / "rehearsa
 
 SWARM_RECORD = "swarm-inventory.json"
 """The file in which a node keeps the labels and swarm settings that its inventory has set."""
+
+
+def version_of(release: str) -> str:
+    """Return the version that wrote a folder or a record, for the IDs of tests."""
+    return {FORMAT_1_EARLY: "0.1.0-early", FORMAT_1: "0.1.0"}.get(release, release)
+
+
+def state_id(release: str) -> str:
+    """Return the ID of a test that opens a release's state or exports."""
+    number = json.loads(files(release, "docker")["state.json"])["version"]
+    return f"format-{number}-of-{version_of(release)}"
+
+
+def backup_content(release: str, name: str) -> bytes:
+    """Return a release's swarm.tar.gz or consul.snap, decrypted if necessary."""
+    return read_backup(DATA / release / name, Vault({DEFAULT_ID: PASSPHRASE}))
 
 
 def unpack_backup(release: str, folder: Path) -> Path:

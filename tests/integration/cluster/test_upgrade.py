@@ -22,6 +22,7 @@ from provision.machines.store import ClusterStore
 from tests import forked
 from tests.data_keepers import IMPORT_IMAGE, create_writer, lines_written, volume_file
 from tests.integration.cluster.conftest import CommandLine
+from tests.integration.command_line import provision
 from tests.integration.conftest import image_with_docker, print_progress
 from tests.progress import NOT_RUN
 from tests.stored import recordings
@@ -151,11 +152,14 @@ def rebuild_recorded_cluster(release: str, lab: CommandLine) -> None:
     before = identity(lab)
     lab.run("up", *SOURCES)
     lab.run("bootstrap", "consul")
-    lab.run("consul", "restore", "--yes", str(DATA / release / "consul.snap"))
-    swarm = DATA / release / "swarm.tar.gz"
-    about = backup.describe(swarm.read_bytes())
+    restore = partial(
+        provision, folder=lab.folder, env={"PROVISION_PASSPHRASE": recordings.PASSPHRASE}
+    )
+    consul, swarm = (str(DATA / release / name) for name in ("consul.snap", "swarm.tar.gz"))
+    restore("--cluster", lab.cluster, "consul", "restore", "--yes", consul)
+    about = backup.describe(recordings.backup_content(release, "swarm.tar.gz"))
     if datetime.fromisoformat(about.expires) > datetime.now(UTC):
-        lab.run("swarm", "restore", "--yes", str(swarm))
+        restore("--cluster", lab.cluster, "swarm", "restore", "--yes", swarm)
     else:  # Docker cannot start a manager whose certificate has expired.
         lab.run("bootstrap", "swarm")
         lab.on(1, STORE_DATA)
@@ -164,15 +168,15 @@ def rebuild_recorded_cluster(release: str, lab: CommandLine) -> None:
     assert identity(lab) == before
 
 
-def test_a_cluster_of_d951c54f_is_upgraded(lab: CommandLine) -> None:
-    if release := from_history("d951c54f", lab):
+def test_a_running_cluster_of_format_1_is_upgraded(lab: CommandLine) -> None:
+    if release := from_history(recordings.FORMAT_1, lab):
         upgrade_running_cluster(release, lab)
     else:
-        rebuild_recorded_cluster("d951c54f", lab)
+        rebuild_recorded_cluster(recordings.FORMAT_1, lab)
 
 
-def test_a_replacement_that_0_5_0_began_is_finished(lab: CommandLine) -> None:
-    if not (release := from_history("6a04bd9d", lab)):
+def test_a_replacement_of_format_1_is_finished(lab: CommandLine) -> None:
+    if not (release := from_history("6a04bd9d", lab)):  # This is release 0.5.0.
         pytest.skip(f"{NOT_RUN}: this clone lacks the history")
     manager, worker = partial(lab.on, 1), partial(lab.on, 2)
     release.run("up", "--driver", "docker", "--image", node_image(), "--nodes", "2", *SOURCES)
@@ -197,8 +201,8 @@ def test_a_replacement_that_0_5_0_began_is_finished(lab: CommandLine) -> None:
     lab.wait_until_healthy()
 
 
-def test_a_cluster_of_ba4b41a_is_rebuilt_from_its_state_and_backups(lab: CommandLine) -> None:
-    rebuild_recorded_cluster("ba4b41a", lab)
+def test_a_cluster_of_format_1_is_rebuilt_from_its_state_and_backups(lab: CommandLine) -> None:
+    rebuild_recorded_cluster(recordings.FORMAT_1_EARLY, lab)
 
 
 @pytest.mark.parametrize("release", recordings.WITH_BACKUP)

@@ -6,6 +6,7 @@ import json
 import shlex
 import subprocess
 import tarfile
+from annotationlib import Format, get_annotations
 from pathlib import Path
 from typing import Any, get_args, get_type_hints
 
@@ -27,9 +28,18 @@ from provision.machines import state
 from provision.machines.store import ClusterStore
 from provision.machines.vagrant.shape import ShapeFolder
 from tests.stored import recordings
-from tests.stored.recordings import CLUSTER, DATA, PASSPHRASE, RELEASES, unpack
+from tests.stored.recordings import (
+    CLUSTER,
+    DATA,
+    FORMAT_1,
+    FORMAT_1_EARLY,
+    PASSPHRASE,
+    RELEASES,
+    state_id,
+    unpack,
+)
 
-each_release = pytest.mark.parametrize("release", RELEASES)
+each_release = pytest.mark.parametrize("release", RELEASES, ids=state_id)
 each_workspace = pytest.mark.parametrize("workspace", ["docker", "static", "vagrant", "imported"])
 
 
@@ -75,9 +85,10 @@ def layout(kind: Any) -> dict[str, str]:
     """Return the type of each field of a dataclass and of the dataclasses in it."""
     types: dict[str, str] = {}
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
-        hints = get_type_hints(kind)
+        hints, written = get_type_hints(kind), get_annotations(kind, format=Format.STRING)
         for field in dataclasses.fields(kind):
-            types |= {f"{kind.__name__}.{field.name}": str(field.type), **layout(hints[field.name])}
+            types[f"{kind.__name__}.{field.name}"] = written[field.name]
+            types |= layout(hints[field.name])
     for argument in get_args(kind):
         types |= layout(argument)
     return types
@@ -107,7 +118,7 @@ def test_a_changed_layout_has_a_new_number() -> None:
 
 
 def test_the_recorded_releases_are_found() -> None:
-    assert {"ba4b41a", "d951c54f"} <= set(RELEASES)
+    assert {FORMAT_1_EARLY, FORMAT_1} <= set(RELEASES)
 
 
 @each_release
@@ -151,7 +162,7 @@ def test_labels_grants_and_settings_are_read(release: str, tmp_path: Path) -> No
         ("ann", 1, False),
         ("bob", 1, False),
     ]
-    if release != "ba4b41a":  # It has no provision.yaml.
+    if release != FORMAT_1_EARLY:  # It has no provision.yaml.
         variables = project_file.stored_variables(cluster.store)
         assert variables["team"] == "blue"
         assert {"name": "backend", "attachable": True} in variables["swarm_networks"]
@@ -159,7 +170,7 @@ def test_labels_grants_and_settings_are_read(release: str, tmp_path: Path) -> No
         assert_contains(inventory.variables(inventory.hosts[f"{CLUSTER}-node-1"]), variables)
 
 
-@pytest.mark.parametrize("release", sorted({"0.7.0", *recordings.WITH_INVENTORY}))
+@pytest.mark.parametrize("release", sorted({"0.7.0", *recordings.WITH_INVENTORY}), ids=state_id)
 def test_the_machines_of_an_inventory_keep_every_value(release: str, tmp_path: Path) -> None:
     hosts = tmp_path / "hosts.ini"
     hosts.write_text(recordings.INVENTORY)
@@ -186,14 +197,18 @@ def test_the_machines_of_format_5_are_no_rehearsal(tmp_path: Path) -> None:
     assert (folder / "backups" / "format-5" / "state.json").read_text() == before
 
 
-@pytest.mark.parametrize("release", ["../format-6", *recordings.WITH_REHEARSAL])
+@pytest.mark.parametrize(
+    "release",
+    [pytest.param("../format-6", id="format-6-early"), *recordings.WITH_REHEARSAL],
+    ids=state_id,
+)
 def test_a_rehearsal_keeps_every_value(release: str, tmp_path: Path) -> None:
     folder = unpack(release, "rehearsal", tmp_path)
     before = contents(folder)
     cluster = Cluster.open(tmp_path, CLUSTER)
     assert (list(cluster.endpoints), list(cluster.plain_endpoints)) == (["web"], ["db"])
     assert cluster.declaration.rehearsed_inventory == str(recordings.ROOT / "servers.ini")
-    assert (cluster.declaration.plain_memory, cluster.shape.total) == (1024, 1)
+    assert (cluster.declaration.plain_memory, len(cluster.nodes)) == (1024, 1)
     save(tmp_path)
     assert_same_state(contents(folder)["state.json"], before["state.json"])
 
@@ -257,11 +272,11 @@ def test_a_persons_export_keeps_their_access(
     assert imported.bundle.origin.person == person
 
 
-@each_release
+@pytest.mark.parametrize("release", RELEASES, ids=recordings.version_of)
 def test_a_swarm_backup_is_complete(release: str) -> None:
-    file = DATA / release / "swarm.tar.gz"
-    about = backup.describe(backup.read_backup(file))
-    with tarfile.open(file) as archive:
+    content = recordings.backup_content(release, "swarm.tar.gz")
+    about = backup.describe(content)
+    with tarfile.open(fileobj=io.BytesIO(content)) as archive:
         stored = json.load(archive.extractfile("backup.json") or io.BytesIO())
     assert stored.pop("format", 1) <= backup.FORMAT
     assert about == backup.About(**stored | {"nodes": (about.host,), "expires": about.expires})
@@ -279,15 +294,15 @@ def test_a_backup_of_a_later_version_is_not_called_damaged() -> None:
         backup.describe(archive.getvalue())
 
 
-def test_an_export_does_not_migrate_the_state(tmp_path: Path) -> None:
-    folder = unpack("ba4b41a", "docker", tmp_path)
+def test_an_export_does_not_migrate_a_state_of_format_1(tmp_path: Path) -> None:
+    folder = unpack(FORMAT_1_EARLY, "docker", tmp_path)
     before = contents(folder)
     assert export(tmp_path, CLUSTER, PASSPHRASE).text.startswith(f"{sealed.MAGIC} {sealed.VERSION}")
     assert contents(folder) == before
 
 
-def test_the_first_change_migrates_and_keeps_a_private_copy(tmp_path: Path) -> None:
-    folder = unpack("ba4b41a", "static", tmp_path)
+def test_the_first_change_migrates_format_1_and_keeps_a_private_copy(tmp_path: Path) -> None:
+    folder = unpack(FORMAT_1_EARLY, "static", tmp_path)
     before = contents(folder)
     store = ClusterStore(tmp_path, CLUSTER)
     with store.lock():
@@ -303,7 +318,7 @@ def test_the_first_change_migrates_and_keeps_a_private_copy(tmp_path: Path) -> N
 def test_an_interrupted_migration_is_repeated(
     completed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder = unpack("ba4b41a", "static", tmp_path)
+    folder = unpack(FORMAT_1_EARLY, "static", tmp_path)
     before = contents(folder)
     replace, remaining = Path.replace, iter(range(completed))
 
@@ -328,11 +343,13 @@ def test_migrations_run_in_order(monkeypatch: pytest.MonkeyPatch) -> None:
 
     monkeypatch.setattr(state, "MIGRATIONS", {**state.MIGRATIONS, state.VERSION: rename})
     monkeypatch.setattr(state, "VERSION", state.VERSION + 1)
-    assert state.load(recordings.files("ba4b41a", "docker")["state.json"]).cluster == "ports {}"
+    assert (
+        state.load(recordings.files(FORMAT_1_EARLY, "docker")["state.json"]).cluster == "ports {}"
+    )
 
 
 def test_nothing_is_written_beside_a_state_of_a_later_version(tmp_path: Path) -> None:
-    folder = unpack("ba4b41a", "docker", tmp_path)
+    folder = unpack(FORMAT_1_EARLY, "docker", tmp_path)
     (folder / "state.json").write_text(json.dumps({"version": state.VERSION + 1}))
     before = contents(folder)
     store = ClusterStore(tmp_path, CLUSTER)
@@ -349,10 +366,10 @@ def test_nothing_is_written_beside_a_state_of_a_later_version(tmp_path: Path) ->
 def test_the_hint_for_a_damaged_file_repairs_the_cluster(
     workspace: str, name: str, tmp_path: Path
 ) -> None:
-    folder = unpack("d951c54f", workspace, tmp_path / "with space")
+    folder = unpack(FORMAT_1, workspace, tmp_path / "with space")
     (folder / name).write_text("{")
     is_home = workspace == "docker"
-    text = (DATA / "d951c54f" / ("whole.cluster" if is_home else "ann.cluster")).read_text()
+    text = (DATA / FORMAT_1 / ("whole.cluster" if is_home else "ann.cluster")).read_text()
     with pytest.raises(DataError, match="damaged") as caught:
         import_cluster(folder.parents[1], text, PASSPHRASE, take_over=is_home)
     rename, command = str(caught.value.hint).split("`")[1:4:2]

@@ -3,17 +3,20 @@
 import json
 
 import pytest
-from provision.old_names import stacks
 
 from provision.agent.docker.convergence import Watch
+from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.modules.docker_stack import SPEC
 from provision.agent.system import kernel
+from provision.agent.task import ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import manager_of
 from provision.stacks.planning.earlier_releases.carry_over import is_carried_over
-from tests.contract import deployed
+from provision.stacks.steps.objects import REMOVAL_TIMEOUT
 from tests.integration.cluster.existing.servers import created_cluster
-from tests.stored.recordings import CREATE_IMAGE
+from tests.stored import deployed
+from tests.stored.recordings import CREATE_IMAGE, version_of
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
@@ -33,7 +36,7 @@ def recorded_stacks():
         for name, objects in json.loads(file.read_text()).items():
             if name != "mesh" or fits_this_kernel(*objects["services"]):
                 unique.setdefault(
-                    str(objects), pytest.param(name, objects, id=f"{file.stem}-{name}")
+                    str(objects), pytest.param(name, objects, id=f"{version_of(file.stem)}-{name}")
                 )
     return list(unique.values())
 
@@ -49,7 +52,8 @@ def lab(tmp_path_factory):
 def engine(lab, name):
     engine = manager_of(Cluster.open(lab.folder / ".provision", lab.cluster))[1]
     yield engine
-    stacks.remove(engine, name)
+    arguments = {"name": name, "state": "absent", "absent_retries": REMOVAL_TIMEOUT}
+    StackChange(ModuleTask(SPEC.validate(arguments)), engine).absent()
 
 
 @pytest.mark.parametrize(("name", "objects"), recorded_stacks())

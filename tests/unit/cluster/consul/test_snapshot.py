@@ -8,12 +8,12 @@ import pytest
 
 from provision.cluster.consul.snapshot import origin_of
 from provision.errors import MachineError
-from tests.stored.recordings import DATA
+from tests.stored.recordings import DATA, FORMAT_1_EARLY, RELEASES, backup_content, version_of
 
 
-@pytest.mark.parametrize("file", sorted(DATA.glob("*/consul.snap")), ids=lambda f: f.parent.name)
-def test_a_snapshot_of_each_release_tells_its_origin(file: Path) -> None:
-    origin = origin_of(file, file.read_bytes())
+@pytest.mark.parametrize("release", RELEASES, ids=version_of)
+def test_a_snapshot_of_each_release_tells_its_origin(release: str) -> None:
+    origin = origin_of(Path("consul.snap"), backup_content(release, "consul.snap"))
     assert origin.taken.year >= 2026
     assert list(origin.servers.values()) == ["10.213.77.11"]
     assert [name.endswith("-node-1") for name in origin.nodes] == [True]
@@ -23,13 +23,13 @@ def test_a_snapshot_of_each_release_tells_its_origin(file: Path) -> None:
 
 def test_a_backup_of_a_swarm_is_named_as_such() -> None:
     with pytest.raises(MachineError, match="is a backup of a swarm"):
-        origin_of(Path("file"), (DATA / "ba4b41a" / "swarm.tar.gz").read_bytes())
+        origin_of(Path("file"), (DATA / FORMAT_1_EARLY / "swarm.tar.gz").read_bytes())
 
 
 @pytest.mark.parametrize("length", [0, 5, 200, 1000])
 def test_a_truncated_snapshot_is_refused(tmp_path: Path, length: int) -> None:
     file = tmp_path / "short.snap"
-    file.write_bytes((DATA / "ba4b41a" / "consul.snap").read_bytes()[:length])
+    file.write_bytes((DATA / FORMAT_1_EARLY / "consul.snap").read_bytes()[:length])
     with pytest.raises(MachineError, match="is damaged, or is not a snapshot"):
         origin_of(file, file.read_bytes())
 

@@ -1,6 +1,6 @@
 """Record what a release creates for the Compose files in stacks/, and create it again.
 
-    python -m tests.contract.deployed RELEASE PROGRAM
+    python -m tests.stored.deployed RELEASE PROGRAM
 
 The records in deployments/ belong to those very files. Never edit either; add a folder to stacks/.
 """
