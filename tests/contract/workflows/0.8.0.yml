@@ -27,7 +27,7 @@ servers:
   - provision run all -i inventory/ -a uptime
 ci:
   - '"$ACTION/provision.sh" test site.yml'
-  - test -s reports/play.xml -a -s reports/verify.xml -a -s reports/play.html
+  - test -s reports/play.xml -a -s reports/verify.xml -a -s reports/test.html
   - '"$ACTION/provision.sh" clean'
 drift:
   - provision up

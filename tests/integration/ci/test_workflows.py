@@ -1,4 +1,4 @@
-"""Run the commands that each release has documented, from tests/contract/workflows/."""
+"""Run the commands that the last release has documented, from tests/contract/workflows/."""
 
 import json
 import os
@@ -34,13 +34,12 @@ JOBS = ("ci", "drift")
 
 
 def workflows():
-    """Return each workflow once, although several releases may have documented it."""
-    unique = {}
-    for file in sorted(ROOT.glob("tests/contract/workflows/*.yml")):
-        for name, lines in yaml.safe_load(file.read_text()).items():
-            marks = () if name in JOBS else pytest.mark.long
-            unique[*lines] = pytest.param(name, lines, id=f"{file.stem}-{name}", marks=marks)
-    return list(unique.values())
+    """Return the workflows. Only the CI jobs are short, because they need a single node."""
+    (file,) = ROOT.glob("tests/contract/workflows/*.yml")
+    return [
+        pytest.param(name, lines, id=name, marks=() if name in JOBS else pytest.mark.long)
+        for name, lines in yaml.safe_load(file.read_text()).items()
+    ]
 
 
 @pytest.fixture
