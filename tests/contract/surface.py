@@ -1,224 +1,146 @@
-"""Describe the public surface of the provision that this interpreter imports.
+"""Describe the commands and the Python names of the provision that this interpreter imports."""
 
-This code also runs with the Python of earlier releases, so it must work with their layouts.
-"""
-
-import ast
-import importlib
-import json
+import inspect
 import re
-import tomllib
-from collections.abc import Iterable, Iterator, Mapping
+from annotationlib import Format, get_annotations
 from pathlib import Path
-from typing import Any
+from pkgutil import resolve_name
+from typing import Any, get_protocol_members, is_protocol
+from unittest.mock import Mock
 
 import click
-import yaml
 
 import provision
-from tests.contract import python_api
-from tests.contract.facts import Attributes, Facts, Key, one_of
+from provision import pytest_plugin
+from provision.cli.app import cli
+from tests.contract.record import REQUIRED, Key, Promises
 
-ROOT = Path(provision.__file__).parents[1]
+PAGE = Path(provision.__file__).parents[1] / "docs" / "reference" / "python.md"
 
-Found = Iterator[tuple[Key, Attributes]]
-
-# Variables with other names count only if the code reads them by a literal name.
-OUR_VARIABLES = re.compile(r"(PROVISION|ANSIBLE)_[A-Z_]*[A-Z]")
-READ_VARIABLE = re.compile(r"""(?:environ\.get\(|getenv\(|envvar=)"([A-Z_]+)"[,)]""")
-
-
-def describe(recorded: Iterable[Key] = ()) -> Facts:
-    """Return all facts that need no run of a command.
-
-    Parameters:
-        recorded: the facts of earlier releases. Old names that are loaded on demand cannot be
-            listed, so they are looked up.
-    """
-    from provision.cli.app import cli
-
-    recorded = list(recorded)
-    return {
-        **dict(command(cli, ("command",))),
-        **dict(_environment()),
-        **dict(_shipped_files()),
-        **dict(_modules()),
-        **dict(_template_functions(recorded)),
-        **dict(_fixtures()),
-        **python_api.describe(recorded),
-    }
+_TABLE = re.compile(r"^\| (.+?) \|.*\n\| --- .*\n((?:\|.*\n)+)", re.M)
+_FIXTURE_MODULES = ("provision.verify.plugin", "provision.pytest_plugin.session")
+_RECEIVED = {
+    "Up.cluster": "provision.cluster.cluster:Cluster",
+    "answer": "provision.access.view:Answer",
+    "checks": "provision.verify.parallel:ParallelChecks",
+    "host": "provision.inventory:Host",
+    "inventory": "provision.inventory:Inventory",
+    "node": "provision.access.view:Node",
+    "plan": "provision.verify.plugin:Plan",
+    "plan.consul": "provision.access.consul_tokens:ConsulTokens",
+    "task": "provision.agent.task:ModuleTask",
+}
+"""The classes of the objects that programs only receive. These classes may move."""
 
 
-def _first_module(*names: str) -> Any:
-    """Import the first of these modules that the release has as a file."""
-    paths = {name: ROOT.joinpath(*name.split(".")) for name in names}
-    return importlib.import_module(
-        next(name for name, path in paths.items() if path.with_suffix(".py").exists())
-    )
+def commands() -> Promises:
+    """Return the commands and options that the help shows, and those of the pytest plugin."""
+    parser = Mock()
+    pytest_plugin.pytest_addoption(parser)
+    options = parser.getgroup().addoption.call_args_list
+    promises: Promises = {("command", "pytest", option.args[0]): set() for option in options}
+    return promises | command(cli, ("command", "provision"))
 
 
-def _input(kind: Any, choices: Any, required: Any, names: Iterable[str] = ()) -> Attributes:
-    attributes = {"type": one_of([kind] if isinstance(kind, str) else kind)} if kind else {}
-    if choices:
-        attributes["choices"] = one_of(choices)
-    if required:
-        attributes["required"] = ""
-        if len(set(names)) > 1:
-            attributes["also"] = one_of(names)
-    return attributes
-
-
-def command(described: click.Command, key: Key) -> Found:
-    """Describe a command with its options, arguments and subcommands, including hidden ones."""
-    yield key, {}
-    position = 0
-    for parameter in described.params:
-        choices = getattr(parameter.type, "choices", None)
-        kind = "text" if choices else parameter.type.name.split()[0]
-        if getattr(parameter, "is_flag", False) or getattr(parameter, "count", False):
-            kind, choices = "flag", None
-        elif isinstance(parameter.type, click.Path):
-            kind = "path"
-        if isinstance(parameter, click.Argument):
-            position += 1
-            names = [f"argument {position}"]
-        else:
-            names = [*parameter.opts, *parameter.secondary_opts]
-        attributes = _input(kind, choices, parameter.required, names)
-        if parameter.multiple or parameter.nargs == -1:
-            attributes["repeatable"] = ""
-        for name in names:
-            yield (*key, name), attributes
+def command(described: click.Command, key: Key = ()) -> Promises:
+    """Describe a command and its subcommands. The word ``common`` stands for the common options."""
+    parameters = _parameters(described)
+    common = {name: words for name, words in _parameters(cli).items() if name != "--version"}
+    promises: Promises = {key: set()}
+    if described is not cli and common.items() <= parameters.items():
+        promises[key] = {"common"}
+        parameters = {name: parameters[name] for name in parameters.keys() - common.keys()}
+    promises |= {(*key, name): words for name, words in parameters.items()}
     if isinstance(described, click.Group):
         context = click.Context(described)
         for name in described.list_commands(context):
-            subcommand = described.get_command(context, name)
-            assert subcommand is not None, name
-            yield from command(subcommand, (*key, name))
+            if not (subcommand := described.get_command(context, name)).hidden:
+                promises |= command(subcommand, (*key, name))
+    return promises
 
 
-def _environment() -> Found:
-    names = set()
-    for path in (ROOT / "provision").rglob("*.py"):
-        if path.is_relative_to(ROOT / "provision" / "agent"):
+def _parameters(described: click.Command) -> dict[str, set[str]]:
+    parameters = {}
+    arguments = [entry for entry in described.params if isinstance(entry, click.Argument)]
+    for parameter in described.params:
+        if parameter in arguments:
+            name, words = f"argument {arguments.index(parameter) + 1}", set()
+        elif parameter.hidden:
             continue
-        source = path.read_text()
-        names.update(READ_VARIABLE.findall(source))
-        if OUR_VARIABLES.search(source):
-            nodes = ast.walk(ast.parse(source))
-            texts = (str(node.value) for node in nodes if isinstance(node, ast.Constant))
-            names.update(filter(OUR_VARIABLES.fullmatch, texts))
-    for pattern in ("templates/**/*.sh", "ci/*", "playbooks/stacks/*.yml"):
-        for path in filter(Path.is_file, ROOT.glob(pattern)):
-            names.update(re.findall(r"\$\{?((?:PROVISION|WEB|TRAEFIK)_[A-Z_]+)", path.read_text()))
-    if (ROOT / "provision" / "cli" / "known_settings.py").exists():
-        from provision.cli.known_settings import SETTINGS
-
-        names.update(setting.variable for setting in SETTINGS)
-    for name in names:
-        yield ("environment variable", name), {}
+        else:
+            name = next((name for name in parameter.opts if name[1] == "-"), parameter.opts[0])
+            words = {*parameter.opts, *parameter.secondary_opts} - {name}
+            words.add("flag" if parameter.is_flag or parameter.count else "value")
+        words |= {f"={choice}" for choice in getattr(parameter.type, "choices", ())}
+        if parameter.multiple or parameter.nargs == -1:
+            words.add("repeatable")
+        if parameter.required:
+            words.add(REQUIRED)
+        parameters[name] = words
+    return parameters
 
 
-def _shipped_files() -> Found:
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    for name in project["optional-dependencies"]:
-        yield ("extra", name), {}
-    for name in project["scripts"]:
-        yield ("program", name), {}
-    playbooks = ROOT / "playbooks"
-    for path in (*playbooks.glob("*.yml"), *playbooks.glob("stacks/*.yml")):
-        if path.name != "galaxy.yml":
-            yield ("playbook", str(path.relative_to(playbooks))), {}
-    for folder in filter(Path.is_dir, (playbooks / "roles").iterdir()):
-        yield from role(folder)
-    schema = ROOT / "provision" / "cluster" / "provision.schema.json"
-    if schema.exists():
-        yield from schema_keys(json.loads(schema.read_text()), ("provision.yaml",))
+def python_names() -> Promises:
+    """Return the names in the first column of the page's tables, under the heading of each."""
+    promises: Promises = {}
+    for heading, rows in _TABLE.findall(PAGE.read_text()):
+        for row in rows.splitlines():
+            for name in re.findall(r"`(.+?)`", row.split("|")[1]):
+                promises["python", heading.strip("`"), name] = set()
+    return promises
 
 
-def role(folder: Path) -> Found:
-    """Describe the variables and the entry points of a role."""
+def check_name(module: str, entry: str) -> None:
+    """Raise an error unless a name, a member or a call works as the page writes it.
 
-    def read(name: str) -> dict[str, Any]:
-        path = folder / name
-        return (yaml.safe_load(path.read_text()) if path.exists() else None) or {}
-
-    key = ("role", folder.name)
-    yield key, {}
-    for name in read("defaults/main.yml"):
-        yield (*key, name), {}
-    for entry, spec in read("meta/argument_specs.yml").get("argument_specs", {}).items():
-        yield (*key, f"tasks_from {entry}"), {}
-        yield from _role_options(spec.get("options") or {}, key)
-
-
-def _role_options(options: Mapping[str, Any], key: Key) -> Found:
-    for name, option in options.items():
-        kind = option.get("type", "str")
-        yield (*key, name), _input(kind, option.get("choices"), option.get("required"))
-        yield from _role_options(option.get("options") or {}, (*key, name))
-
-
-def schema_keys(schema: Mapping[str, Any], key: Key) -> Found:
-    """Describe the keys that a JSON schema allows."""
-    for name, value in schema.get("properties", {}).items():
-        required = name in schema.get("required", ())
-        yield (*key, name), _input(value.get("type"), value.get("enum"), required)
-        yield from schema_keys(value, (*key, name))
-    for name, label in (("items", "[]"), ("additionalProperties", "*")):
-        if isinstance(schema.get(name), dict):
-            yield from schema_keys({"properties": {label: schema[name]}}, key)
-
-
-def _modules() -> Found:
-    catalog = _first_module("provision.runner.catalog", "provision.engine.catalog").catalog()
-    for spec in {spec.name: spec for spec in map(catalog.own, catalog.names()) if spec}.values():
-        yield from module(spec)
+    Parameters:
+        module: the module that has the name, or ``fixture``.
+        entry: such as ``Cluster.play(playbook, check=)``.
+    """
+    path, is_call, arguments = entry.removesuffix(")").partition("(")
+    owner_name, _, name = path.rpartition(".")
+    if not owner_name:
+        modules = _FIXTURE_MODULES if module == "fixture" else [module]
+        values = [value for m in modules if (value := getattr(resolve_name(m), name, None))]
+        assert values, "it is gone"
+        assert module != "fixture" or "Fixture" in type(values[0]).__name__, "it is no fixture"
+        if is_call:
+            _check_call(_signature(values[0]), arguments)
+        return
+    owner = resolve_name(_RECEIVED.get(owner_name, f"{module}:{owner_name}"))
+    assert name in _members(owner), "it is gone"
+    if is_call:
+        signature = _signature(getattr(owner, name))
+        if inspect.isfunction(inspect.getattr_static(owner, name)):
+            signature = signature.replace(parameters=list(signature.parameters.values())[1:])
+        _check_call(signature, arguments)
+        if is_protocol(owner):
+            assert len(signature.parameters) == len(re.findall(r"\w+", arguments)), (
+                "users' classes lack its new argument"
+            )
+    if is_protocol(owner):
+        promised = {key[-1].partition("(")[0] for key in python_names()}
+        members = {f"{owner_name}.{member}" for member in get_protocol_members(owner)}
+        assert members <= promised, f"users' classes lack {members - promised}"
 
 
-def module(spec: Any) -> Found:
-    """Describe the names, parameters and return values of a module or action."""
-    key = ("module", spec.name)
-    features = ("free_form", "check_mode", "diff")
-    yield key, {name: "" for name in features if getattr(spec, name)}
-    for name in (spec.fqcn, *spec.aliases):
-        yield (*key, f"named {name}"), {}
-    for name, _ in spec.returns:
-        yield (*key, f"returns {name}"), {}
-    yield from _parameters(spec.params, key)
+def _members(owner: type) -> set[str]:
+    names = set(dir(owner))
+    for base in owner.__mro__:
+        names.update(get_annotations(base, format=Format.STRING))
+        names.update(vars(base).get("__static_attributes__", ()))
+    return names
 
 
-def _parameters(parameters: Iterable[Any], key: Key) -> Found:
-    for parameter in parameters:
-        names = (parameter.name, *parameter.aliases)
-        for name in names:
-            yield (*key, name), _input(parameter.type, parameter.choices, parameter.required, names)
-        yield from _parameters(parameter.options, (*key, parameter.name))
+def _signature(function: Any) -> inspect.Signature:
+    return inspect.signature(function, annotation_format=Format.STRING)
 
 
-def _template_functions(recorded: Iterable[Key]) -> Found:
-    from provision.templating.environment import native_environment
-    from provision.templating.lookups import LOOKUPS
-
-    environment = native_environment()
-    tables = {
-        "filter": environment.filters,
-        "test": environment.tests,
-        "template function": environment.globals,
-        "lookup": LOOKUPS,
-    }
-    for kind, names in tables.items():
-        for name in names:
-            yield (kind, name), {}
-    yield from ((key, {}) for key in recorded if len(key) == 2 and key[1] in tables.get(key[0], ()))
-
-
-def _fixtures() -> Found:
-    import testinfra.plugin
-
-    from provision.verify import plugin
-
-    for source in (testinfra.plugin, plugin):
-        for name, value in vars(source).items():
-            if type(value).__name__ == "FixtureFunctionDefinition" and not name.startswith("_"):
-                yield ("fixture", value.name), {}
+def _check_call(signature: inspect.Signature, arguments: str) -> None:
+    """Bind arguments such as ``node, *command, stdin=``. Each must reach the parameter it names."""
+    words = arguments.replace(",", " ").split()
+    positional = [word for word in words if not word.endswith("=")]
+    keywords = {word.removesuffix("="): word for word in words if word.endswith("=")}
+    bound = signature.bind(*positional, **keywords).arguments
+    for word in positional:
+        assert word[0] == "*" or bound.get(word) == word, f"its argument {word} has changed"

@@ -27,8 +27,13 @@ import yaml
 
 from provision.access.consul_tokens import ConsulTokens
 from provision.machines.places import cache_directory
-from tests.contract.cluster_outputs import OF_CLUSTER, VERIFY_JSON, VERIFY_JUNIT, printed
-from tests.contract.promises import assert_outputs_kept
+from tests.contract.outputs import (
+    OF_CLUSTER,
+    VERIFY_JSON,
+    VERIFY_JUNIT,
+    assert_outputs_kept,
+    printed,
+)
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.networks.clients import is_listening
 from tests.integration.cluster.secret_search import (
@@ -125,11 +130,11 @@ def test_binary(host):
 def test_ssh(plan, cluster):
     node = plan.nodes[0]
     name = subprocess.check_output(["ssh", "-F", plan.ssh_config, node.name, "hostname"], text=True)
-    assert cluster.output(node, "hostname", expected="a name") == name
+    assert cluster.output(node, "hostname", action="read the host name") == name
 """
 
 
-def test_users_own_checks_read_binary_files_and_use_old_names(cluster: CommandLine) -> None:
+def test_users_own_checks_read_binary_files_and_use_ssh(cluster: CommandLine) -> None:
     file = cluster.folder / "test_own.py"
     file.write_text(OWN_CHECKS)
     checks = cluster.verify(str(file), "-k", "test_own.py")
@@ -231,7 +236,7 @@ def test_status_fits_on_one_screen(cluster: CommandLine) -> None:
     assert any("checks passed" in line for line in lines)
 
 
-def test_json_has_the_keys_of_every_release(cluster: CommandLine) -> None:
+def test_json_has_the_keys_of_the_last_release(cluster: CommandLine) -> None:
     run = partial(cluster.run, expect=None)  # `status` fails if a server is slow for a moment.
     assert_outputs_kept(printed(run, cluster.cluster, OF_CLUSTER), cluster.cluster)
 

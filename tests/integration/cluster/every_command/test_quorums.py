@@ -2,8 +2,7 @@
 
 import pytest
 
-from tests.contract.cluster_outputs import DRILL, printed
-from tests.contract.promises import assert_outputs_kept
+from tests.contract.outputs import DRILL, assert_outputs_kept, printed
 from tests.integration.cluster.every_command.lab import names
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]

@@ -5,8 +5,7 @@ from functools import partial
 
 import pytest
 
-from tests.contract.cluster_outputs import MONITORING, OF_WEB_EXAMPLE, printed
-from tests.contract.promises import assert_outputs_kept
+from tests.contract.outputs import MONITORING, assert_outputs_kept, printed
 from tests.integration.cluster.every_command.lab import names
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
@@ -34,7 +33,6 @@ def test_images_and_stacks_are_deployed(lab):
     assert "inside" in lab("deploy exec idle /bin/busybox echo inside")
     lab("deploy example web")
     assert lab("docker service ls --format {{.Replicas}}").split() == ["1/1", "1/1"]
-    assert_outputs_kept(printed(lab.run, lab.cluster, OF_WEB_EXAMPLE), lab.cluster)
     lab("deploy rm --yes shop web")
     lab("image registry")
     assert "idle" in lab("image push --registry idle.tar")

@@ -13,8 +13,7 @@ import pytest
 
 from provision.agent.system import kernel
 from provision.resources import resource
-from tests.contract.cluster_outputs import MONITORING
-from tests.contract.promises import assert_outputs_kept
+from tests.contract.outputs import MONITORING, assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.monitoring.queries import query, status
 from tests.integration.command_line import changes

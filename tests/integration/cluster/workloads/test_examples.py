@@ -8,8 +8,6 @@ import base64
 import pytest
 
 from provision.stacks.example_images import BUILT_TRAEFIK
-from tests.contract.cluster_outputs import OF_WEB_EXAMPLE, printed
-from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine
 from tests.waiting import eventually
 
@@ -28,7 +26,6 @@ def test_the_web_example_requires_its_password(lab: CommandLine) -> None:
     token = base64.b64encode(f"admin:{password}".encode()).decode()
     status, text = get(address, "/private/", 8080, {"Authorization": f"Basic {token}"})
     assert (status, "account" in text) == (200, True)
-    assert_outputs_kept(printed(lab.run, lab.cluster, OF_WEB_EXAMPLE), lab.cluster)
 
 
 def test_no_request_through_traefik_fails_during_an_update(

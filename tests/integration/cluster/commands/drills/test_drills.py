@@ -15,8 +15,7 @@ from functools import partial
 
 import pytest
 
-from tests.contract.cluster_outputs import DRILL
-from tests.contract.promises import assert_outputs_kept
+from tests.contract.outputs import DRILL, assert_outputs_kept
 from tests.data_keepers import IMPORT_IMAGE, create_writer, writer_node
 from tests.integration.cluster.conftest import CommandLine
 from tests.soak.cluster import SoakCluster
