@@ -63,8 +63,8 @@ SOURCES = DATA + SECRETS + REHEARSALS
 # The tests without nodes that are about this code. Those with the marker `long` are left out.
 TESTS = (
     "tests/compat/test_module_secrets.py",
-    "tests/contract",
     "tests/edits/test_sample.py",
+    "tests/stored",
     "tests/unit/access",
     "tests/unit/agent/consul",
     "tests/unit/agent/guard",
