@@ -128,7 +128,7 @@ test-safeguards: test-prerequisites # Test the commands that delete, overwrite, 
 	$(PYTHON) -m pytest tests/unit/safeguards tests/edits -m "not long" -n $(WORKERS) -q
 
 unit: $(VENV)/.installed # Run the tests that need no nodes
-	$(PYTHON) -m pytest tests/edits tests/unit tests/compat tests/differential tests/contract -m "not long" -n $(WORKERS) -q
+	$(PYTHON) -m pytest tests/edits tests/unit tests/compat tests/differential tests/contract tests/stored -m "not long" -n $(WORKERS) -q
 
 compat: test-prerequisites # Compare provision and the recorded results with ansible-playbook
 	$(WITH_ENGINE) $(PYTHON) -m pytest tests/compat tests/integration/compat -n $(WORKERS) -q --ansible=verify
