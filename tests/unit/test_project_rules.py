@@ -204,12 +204,3 @@ def test_pages_describe_the_product_and_not_the_work_on_it() -> None:
         for phrase in DIARY.findall(" ".join(page.read_text(encoding="utf-8").split()))
     ]
     assert phrases == []
-
-
-def test_only_the_old_names_make_steps_from_functions() -> None:
-    """A step made from a closure has only the safeguards that its author remembers."""
-    builders = set()
-    for file in (ROOT / "provision").rglob("*.py"):
-        if re.search(r"\b(FunctionStep|function_step)\(", file.read_text(encoding="utf-8")):
-            builders.add(file.parent)
-    assert builders == {ROOT / "provision" / "old_names"}

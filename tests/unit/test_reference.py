@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from provision.cli.deprecated import SPELLINGS
 
 from provision import errors
 from provision.runner import run
@@ -102,11 +101,3 @@ def test_every_exit_code_is_in_the_reference() -> None:
     codes = {value for name, value in names.items() if name.startswith("EXIT_")}
     codes |= {value.exit_code for value in vars(errors).values() if hasattr(value, "exit_code")}
     assert codes == commands.EXIT_CODES.keys()
-
-
-def test_the_reference_of_commands_has_no_old_spellings() -> None:
-    lines = list(commands.page())
-    assert "#### provision swarm unlock" in lines
-    names = {line.lstrip("# ") for line in lines if line.startswith("#")}
-    assert not names & SPELLINGS.keys()
-    assert not any("--no-baked" in line for line in lines)

@@ -2,7 +2,6 @@
 
 import pytest
 
-from provision.cli.context import Settings
 from provision.errors import DataError, UsageError
 from provision.testing.molecule.config import Config
 from provision.testing.molecule.containers import command
@@ -50,12 +49,3 @@ def test_credentials_go_only_to_their_own_registry():
     registry = {"url": "https://a.invalid/v2", "credentials": {"username": "a", "password": "b"}}
     logins = [login_for(image, registry) for image in ("a.invalid/own", "b.invalid/own", "own")]
     assert logins == [registry["credentials"], None, None]
-
-
-def test_a_trial_accepts_the_settings_of_an_earlier_release():
-    from provision.cli.testing.stages import Trial
-
-    names = "runner title arguments has_inventory up_options groups tests runs_twice needs_nodes"
-    trial = Trial(common=(common := Settings()), reports=None, **dict.fromkeys(names.split()))
-    assert trial.common is trial.commands.common is common
-    assert not trial.uses_ansible

@@ -7,13 +7,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
-from provision.old_names.steps import carry_out
 
-from provision.access.homes import Homes
 from provision.cluster.nodes.data import archives
 from provision.cluster.nodes.data.last_backup import LastBackup
-from provision.cluster.steps.consent import Consent
-from provision.cluster.steps.operation import SwarmOperation
 from provision.data.contents import Backup
 from provision.errors import MachineError
 from tests.simulator.lab import DB
@@ -252,18 +248,3 @@ def test_retention_keeps_the_last_backup_of_an_image_in_use(lab):
     last, _ = back_up(lab)
     del lab[3].images["db:1"]
     assert [last, back_up(lab, "--keep-last 1")[0]] == list(listed(lab))
-
-
-def test_a_program_for_0_5_0_backs_up_and_restores(shop, repository):
-    from provision.cluster.backups import restoring, taking
-    from provision.cluster.nodes.data.moving import places
-
-    rows = shop[2].rows("data")
-    with SwarmOperation.open(shop.store.root, "lab", progress=print) as operation:
-        backup = taking.Taking(operation, repository)
-        carry_out(backup.steps({}), Consent(yes=True))
-        shop.write()
-        (service,) = places(Homes.read(operation.view))
-        request = {"named": backup.identity, "service": service, "volume": None, "node": None}
-        carry_out(restoring.steps(operation, repository, **request), Consent(yes=True))
-    assert (backup.missing, shop[2].rows("data")) == ([], rows)

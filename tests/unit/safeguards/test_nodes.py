@@ -1,12 +1,13 @@
 """A machine is destroyed only when its data is safe, or the user has given it up."""
 
 import pytest
-from provision.old_names.nodes import remove
 
 from provision.access.homes import constraints
+from provision.cluster.commands.change import Target
+from provision.cluster.commands.node import remove
 from provision.cluster.commands.replace import replace
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.steps.operation import Operation
+from provision.cluster.steps.consent import Consent
 from provision.errors import UsageError
 from provision.report.command_output import CommandOutput
 from tests.simulator.lab import DB
@@ -164,11 +165,9 @@ def test_the_copy_stays_until_the_new_machine_has_all_of_it(shop):
 
 def test_programs_lose_no_data_unless_they_approve_it(shop):
     with shop.unchanged():
-        with (
-            Operation.open(shop.store.root, "lab", progress=print) as operation,
-            pytest.raises(UsageError, match="volume data"),
-        ):
-            remove(operation, operation.cluster.node("2"))
+        target = Target(shop.store.root, "lab", CommandOutput())
+        with pytest.raises(UsageError, match="volume data"):
+            remove(target, "2", Consent(yes=True), force=False, wait=20)
         losses = []
         with pytest.raises(UsageError, match="volume data"):
             replace(
@@ -233,3 +232,21 @@ def test_the_last_node_stays_even_without_a_swarm(unformed):
     unformed.form(nodes=1)
     unformed[1].leave()
     unformed.refuse("node remove 1 --yes", "is the last node")
+
+
+def test_a_manager_is_demoted_only_with_force_and_drained_before_it_leaves(unformed):
+    lab = unformed
+    lab.form(managers=3)
+    lab.refuse("node demote 3", "--force")
+    lab.run("node demote 3 --force")
+    assert lab[3].entry["Role"] == "worker"
+    lab.run("node remove 3 --yes")
+    assert lab.seen("docker_node.*drain")
+    assert "lab-node-3" not in lab.machines
+
+
+def test_a_removal_keeps_or_moves_the_data(shop):
+    shop.refuse("node remove 2 --yes", "volume data")
+    shop.run("node remove 2 --yes --move-data")
+    assert "lab-node-2" not in shop.machines
+    assert shop.place("shop_db") != 2

@@ -9,7 +9,7 @@ from provision.agent.cluster.swarm_lock import PREFIX
 from provision.agent.docker.engine_api import Engine
 from provision.cluster import journal
 from provision.cluster.commands.drills import run as drills
-from provision.cluster.commands.drills.drill import Report
+from provision.cluster.commands.drills.drill import DrillCheck, Report
 from provision.cluster.credentials import consul_tls
 from provision.cluster.swarm.recovery_steps import restart_interrupted
 from provision.errors import MachineError
@@ -102,3 +102,21 @@ def test_a_drill_is_planned_and_its_report_stays_json(shop, monkeypatch):
     assert "the restore of the swarm is not finished" in shop.run("drill node-loss --check")
     shop.failing_checks = [swarm.nodes.name]
     shop.refuse("drill node-loss --check", "not healthy before the drill", 1)
+
+
+def test_a_recovery_saves_the_swarm_and_names_the_discarded_manager(lab):
+    lab.run("node promote 2")
+    lab[2].power(on=False)
+    lab.swarm.has_leader = False
+    assert "discarded: lab-node-2 (cannot be reached)" in lab.run("recover swarm --yes")
+    assert lab.swarm.has_leader
+    assert list(lab.store.directory.glob("backups/*"))
+
+
+@pytest.mark.parametrize("name", ["node-loss", "all"])
+def test_the_json_report_of_a_drill_has_its_checks(lab, monkeypatch, name):
+    report = Report(name, "lab", 3.0, [], [], [DrillCheck("up", [])])
+    monkeypatch.setattr(drills, "run_drills", lambda *_, **__: [report])
+    document = json.loads(lab.run(f"drill {name} --json -"))
+    (document,) = document.get("drills", [document])
+    assert document["checks"] == [{"description": "up", "findings": []}]

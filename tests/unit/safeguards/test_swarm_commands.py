@@ -113,3 +113,16 @@ def test_a_backup_replaces_an_earlier_one(lab):
     earlier = Path("nightly").read_bytes()
     lab.run("swarm backup nightly")
     assert Path("nightly").read_bytes() != earlier
+
+
+def test_only_outdated_engines_are_upgraded(shop):
+    outdate(shop, 2, 3)
+    shop.run("swarm upgrade")
+    assert [event[-1] for event in shop.seen("play docker_upgrade")] == ["2", "3"]
+    assert shop.place("shop_db") == 2
+
+
+def test_the_unlock_key_is_rotated_once_autolock_is_on(lab):
+    lab.run("swarm autolock on")
+    lab.run("swarm unlock-key --rotate")
+    assert lab.seen("rotate_unlock_key")

@@ -1,15 +1,12 @@
 """Every use of apt and dpkg waits for their locks."""
 
 import fcntl
-import os
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import IO
 
 import pytest
-from provision.old_names.apt_shell import APT_GET
 
 from provision.agent.packages import aptget
 from provision.agent.task import ModuleFailed, ModuleTask
@@ -52,14 +49,6 @@ def test_dpkg_is_repeated_until_it_gets_its_lock(lock: IO[str]) -> None:
     command = ["dpkg", f"--admindir={folder}", "--log=/dev/null", "--set-selections"]
     assert aptget.run_when_unlocked(TASK, command, 600, stdin="").rc == 0
     assert lock.closed
-
-
-def test_scripts_wait_for_locks_but_not_after_other_errors(lock: IO[str]) -> None:
-    script = f'sleep() {{ rm "$LOCK"; echo waited; }}; {APT_GET}apt_get update; apt_get nonsense'
-    environment = {**os.environ, **aptget.ENVIRONMENT, "LOCK": lock.name}
-    result = subprocess.run(["sh", "-ec", script], env=environment, capture_output=True, text=True)
-    assert (result.returncode, result.stdout) == (100, "waited\n")
-    assert "nonsense" in result.stderr
 
 
 def test_all_roles_outwait_unattended_upgrades() -> None:

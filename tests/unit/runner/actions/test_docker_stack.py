@@ -10,7 +10,6 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from provision.old_names import stacks as old_stacks
 
 from provision.access import homes
 from provision.access.view import ClusterView
@@ -94,13 +93,8 @@ def test_paths_start_at_the_first_file_or_at_the_home_folder(
     assert [mount["Source"] for mount in mounts] == [f"{tmp_path}/a", f"{Path.home()}/b"]
 
 
-@pytest.mark.parametrize("has_cluster", [True, False])
 def test_neither_the_module_nor_the_command_shows_values(
-    project: Project,
-    engine: Any,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    has_cluster: bool,
+    project: Project, engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = tmp_path / "stack.yml"
     file.write_text("services: {web: {image: i, env_file: e}}")
@@ -121,9 +115,7 @@ def test_neither_the_module_nor_the_command_shows_values(
 
     def command(**flags: bool) -> dict[str, Any]:
         options = DeployOptions(resolve_image="never", **flags)
-        if has_cluster:
-            return commands.deploy(cluster, stack, options, print)
-        return old_stacks.deploy(client, stack, options, print)
+        return commands.deploy(cluster, stack, options, print)
 
     engine.answers["POST", "/services/create"] = (400, {"message": "bad canary-new"})
     failure = str(deploy(project, engine, str(file)).results("a"))
