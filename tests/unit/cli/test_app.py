@@ -30,6 +30,7 @@ def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         (["up", "--memory", "10"], "set memory to at least 512"),
         (["up", "--driver", "dokcer"], "did you mean 'docker'"),
         (["up", "--nodes", "many"], "not a valid integer"),
+        (["plan", "hosts/missing.ini"], "neither a server nor an existing inventory"),
         (["--cluster", "Not_A_Name!", "up"], "Not_A_Name!"),
         (["bootstrap"], "provision up"),
         (["bootstrap", "nomad"], "'PART': 'nomad' is not one of 'consul'"),

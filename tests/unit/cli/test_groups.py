@@ -85,6 +85,21 @@ def test_a_guessed_command_names_the_docker_command(guess, capsys):
     assert f"hint: run `provision docker {DOCKER_GUESSES[guess]}`" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize(
+    ("line", "replacement"),
+    [
+        ("service ls", "service ..."),
+        ("service update --force shop_web", "service ..."),
+        ("deploy ls", "stack ls"),
+        ("deploy ps shop", "stack ps STACK"),
+        ("deploy services shop", "stack services STACK"),
+    ],
+)
+def test_commands_that_read_or_change_services_are_left_to_docker(line, replacement, capsys):
+    assert run(line.split()) == UsageError.exit_code
+    assert f"hint: run `provision docker {replacement}`" in capsys.readouterr().err
+
+
 def test_a_guessed_rollback_leads_to_that_of_stacks(capsys):
     assert run(["rollback", "shop"]) == UsageError.exit_code
     assert "provision deploy rollback STACK" in capsys.readouterr().err
@@ -139,7 +154,9 @@ def test_a_group_lists_its_main_command_first(line, capsys):
     assert f"Commands:\n  {name} " in capsys.readouterr().out
 
 
-def test_a_negative_timeout_gets_a_warning_and_still_runs(tmp_path, capsys):
+def test_a_negative_timeout_is_refused(tmp_path, capsys):
     (tmp_path / "site.yml").write_text("- hosts: localhost")
-    assert run(["play", "--syntax-check", "--timeout", "-1", str(tmp_path / "site.yml")]) == 0
-    assert "use `--timeout 0`" in capsys.readouterr().err
+    line = ["play", "--syntax-check", str(tmp_path / "site.yml"), "--timeout"]
+    assert run([*line, "-1"]) == UsageError.exit_code
+    assert "use 0 or more seconds, not -1" in capsys.readouterr().err
+    assert run([*line, "0"]) == 0

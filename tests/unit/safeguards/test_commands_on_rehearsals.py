@@ -89,7 +89,7 @@ recover swarm --yes
 recover consul --yes
 consul env
 consul ui
-consul run members
+consul members
 consul backup consul.snap
 consul restore garbage --yes
 consul rotate gossip
@@ -99,20 +99,10 @@ monitoring ui
 docker node ls
 deploy stack shop --timeout 20
 deploy example web --check
-deploy ls
-deploy ps shop
-deploy services shop
 deploy releases shop
 deploy exec nosuch true
 deploy rollback shop
 deploy prune shop
-service ls
-service ps shop_db
-service inspect shop_db
-service logs nosuch
-service update shop_db --env-add A=1
-service rollback shop_db
-service scale shop_db=1
 cluster home shop_db --move --yes
 cluster backup
 cluster restore --service shop_db --yes
@@ -123,7 +113,6 @@ cluster revoke ann
 cluster export export
 cluster reclaim --yes --check
 image push garbage:1 --check
-service rm shop_db
 deploy rm shop --yes
 """.strip().splitlines()
 
@@ -156,7 +145,8 @@ def opened(lab):
 
 
 def test_no_command_is_left_out():
-    walked = set(map(command_of, [*FOR_MACHINES, *FOR_A_NODE, *FOR_A_SWARM, *OTHERS]))
+    lines = {*FOR_MACHINES, *FOR_A_NODE, *FOR_A_SWARM, *OTHERS}
+    walked = {command_of(line) for line in lines - {"consul members"}}  # That is Consul's own.
     without_cluster = {name.strip() for name in WITHOUT_CLUSTER.split(",")}
     assert walked == COMMANDS.keys() - without_cluster - ELSEWHERE
 

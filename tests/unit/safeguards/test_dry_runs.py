@@ -44,6 +44,11 @@ def edit_the_stack(lab):
     lab.compose(db=DB | {"environment": ["A=1"]})
 
 
+def require_a_label(lab):
+    placement = {"constraints": ["node.labels.disk==ssd"]}
+    lab.deploy("cache", memory=WEB | {"deploy": {"placement": placement}})
+
+
 def release_three_images(lab):
     for build in ("first", "second", "third"):
         lab.push("web:1", build)
@@ -163,10 +168,7 @@ VALID = {
     "node demote 3 --force": ("node promote 3",),
     "node drain 3": (),
     "node drain 2 --move-data": (),
-    "node label 3 --remove disk": (
-        "node label 3 disk=ssd",
-        "service update shop_web --constraint-add node.labels.disk==ssd",
-    ),
+    "node label 3 --remove disk": ("node label 3 disk=ssd", require_a_label),
     "node pause 3": (),
     "node promote 3": (),
     "node remove 3 --yes --delete-volumes": (),
@@ -176,10 +178,6 @@ VALID = {
     "recover consul --yes": (),
     "recover manager 2 --yes": (lose_the_quorum, "recover swarm --yes", return_the_old_manager),
     "recover swarm --yes": (lose_the_quorum,),
-    "service rm shop_web": (),
-    "service rollback shop_web": ("service update shop_web --env-add A=1",),
-    "service scale shop_web=0": (),
-    "service update shop_web --env-add A=1": (),
     "snapshot restore first --yes": ("snapshot save first",),
     "snapshot rm first": ("snapshot save first",),
     "snapshot save first": (),
@@ -253,11 +251,6 @@ node upgrade 9
 node upgrade --playbook garbage
 recover manager 1 --yes
 recover swarm --yes
-service rm nosuch
-service rollback nosuch
-service scale shop_web=many
-service scale nosuch=1
-service update nosuch --force
 snapshot restore nosuch --yes
 snapshot rm nosuch
 snapshot save 'no name'
@@ -314,7 +307,7 @@ INVALID_STATES = {
 """Maps a part of an error to the steps that cause it, and to the command lines that get it."""
 
 DESTROYING = (
-    *("down", "up --nodes 2", "node remove", "node replace", "machine rm", "service rm"),
+    *("down", "up --nodes 2", "node remove", "node replace", "machine rm"),
     *("deploy rm", "deploy prune", "deploy stack shop --prune", "swarm restore", "consul restore"),
     *("recover swarm", "recover consul", "recover manager", "cluster restore", "cluster reclaim"),
     *("cluster home", "cluster backup --keep", "snapshot restore", "snapshot rm"),
