@@ -5,17 +5,18 @@ from pathlib import Path
 from pkgutil import walk_packages
 
 import pytest
-from provision.old_names.steps import carry_out, function_step
 
 from provision.cli.app import run
 from provision.cluster.commands.sharing.exporting import export
 from provision.cluster.executor import caller, execution, unfinished
+from provision.cluster.executor.approval import carry_out
 from provision.cluster.model.changes import Effect
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import Reach
 from provision.errors import UsageError
 from tests.dry_runs import CHANGING, COMMANDS, EXEMPT
 from tests.unit.cli.test_other_project import create
+from tests.unit.function_steps import FunctionStep
 
 ARGUMENTS = {
     "cluster home": "db --empty",
@@ -24,8 +25,6 @@ ARGUMENTS = {
     "drill": "all",
     "machine rm": "1",
     "node label": "1 disk=ssd",
-    "service scale": "web=1",
-    "service update": "web --force",
     "swarm restore": "export",
 }
 
@@ -90,7 +89,6 @@ def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monke
     monkeypatch.setattr("provision.stacks.commands.execute", stop)
     monkeypatch.setattr("provision.cluster.connections.engines.manager_of", stop)
     monkeypatch.setattr("provision.cluster.executor.lock.stack_locked", stop)
-    monkeypatch.setattr("provision.cluster.commands.service.stack_locked", stop)
     for options in ([], ["--check"]):
         with pytest.raises(Reached):
             run([*line(name), *options])
@@ -106,7 +104,7 @@ def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
 
     def plan(visit):
         return [
-            function_step(
+            FunctionStep(
                 "nest",
                 lambda: change(lambda inner: events.append(inner.store is visit.store) or []),
                 reach=Reach.WORKSPACE,
@@ -120,22 +118,17 @@ def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
     assert events == ["1. nest", True]
 
 
-def test_the_argument_check_of_earlier_releases_starts_a_dry_run_that_returns(store):
-    steps = [function_step("change", pytest.fail, reach=Reach.WORKSPACE)]
-    assert execution.execute(store.root, store.name, lambda _: steps, check=True) is None
-    assert not caller.current().check
-
-
 def test_a_loss_needs_consent_with_and_without_a_terminal():
     loss = Effect("delete", "volume", "cache", loses_data=True)
-    step, lines = function_step("stop", lambda: "stopped", [loss]), []
+    step, lines = FunctionStep("stop", lambda: "stopped", [loss]), []
     with pytest.raises(UsageError, match="would delete data"):
-        carry_out([step], Consent(show=lines.append))
-    carry_out([step], Consent(prompt=lines.append))
+        carry_out([step], None, Consent(show=lines.append))
+    carry_out([step], None, Consent(prompt=lines.append))
     assert lines == [str(loss), "This deletes data for good: volume cache. Continue?"]
     with pytest.raises(UsageError, match="nothing was changed"):
         carry_out(
-            [function_step("first", pytest.fail), function_step("stop", pytest.fail, [loss])],
+            [FunctionStep("first", pytest.fail), FunctionStep("stop", pytest.fail, [loss])],
+            None,
             Consent(yes=True),
         )
 

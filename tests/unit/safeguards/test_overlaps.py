@@ -7,7 +7,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from provision.old_names.steps import function_step
 
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
@@ -21,6 +20,7 @@ from provision.errors import MachineError, Unreachable, UsageError
 from provision.transport.pool import SessionPool
 from provision.verify.checks.programs import Trouble
 from tests.simulator.swarm import refusal
+from tests.unit.function_steps import FunctionStep
 
 CLUSTER, STACK = "provision-lock-cluster", "provision-lock-0123456789abcdef"
 WEB = {"image": "web:1"}
@@ -59,7 +59,7 @@ def test_a_deployment_waits_for_the_cluster_and_gives_way_to_it(lab):
     with held(lab, CLUSTER, untouched):
         assert "waiting for `provision other` (process 7 on ci)" in lab.deploy(web=WEB)
     with held(lab, CLUSTER):
-        lab.run("service rm shop_web")
+        lab.run("deploy rm shop --yes")
 
 
 def test_a_removal_waits_for_a_deployment_and_sees_its_data(lab):
@@ -73,7 +73,7 @@ def test_a_removal_waits_for_a_deployment_and_sees_its_data(lab):
 @pytest.mark.parametrize("name", [CLUSTER, STACK])
 def test_the_lock_of_a_dead_holder_expires(lab, name):
     foreign_lock(lab, name)
-    assert run(lab, lambda _: [function_step("list", lambda: lab.swarm.names("configs"))]) == [
+    assert run(lab, lambda _: [FunctionStep("list", lambda: lab.swarm.names("configs"))]) == [
         CLUSTER
     ]
     assert lab.now > EXPIRY
@@ -100,20 +100,20 @@ def test_a_label_that_a_deployment_may_be_waiting_for_needs_no_lock(lab):
 def test_a_repair_runs_without_a_quorum(lab):
     with lab.at("GET /configs"):
         assert (
-            run(lab, lambda _: [function_step("repair", lambda: "repaired", repairs=True)])
+            run(lab, lambda _: [FunctionStep("repair", lambda: "repaired", repairs=True)])
             == "repaired"
         )
 
 
 def test_a_step_may_deploy_under_its_own_commands_lock(lab):
     assert "which has the lock" not in run(
-        lab, lambda _: [function_step("a", lambda: lab.deploy(web=WEB))]
+        lab, lambda _: [FunctionStep("a", lambda: lab.deploy(web=WEB))]
     )
 
 
 def test_a_lost_lock_is_regained_before_the_next_effect(lab):
-    losing = function_step("sleep", lab.swarm.rows["configs"].clear)
-    listing = function_step("stop", lambda: lab.swarm.names("configs"), [STOP])
+    losing = FunctionStep("sleep", lab.swarm.rows["configs"].clear)
+    listing = FunctionStep("stop", lambda: lab.swarm.names("configs"), [STOP])
     assert run(lab, lambda _: [losing, listing]) == [CLUSTER]
 
 
@@ -127,7 +127,7 @@ def test_a_question_holds_no_lock_and_approves_only_what_it_showed(lab):
     with pytest.raises(UsageError, match="will stop: service late"):
         run(
             lab,
-            lambda _: [function_step("a", pytest.fail, [*effects], question="?")],
+            lambda _: [FunctionStep("a", pytest.fail, [*effects], question="?")],
             prompt=answer,
         )
 
@@ -135,10 +135,10 @@ def test_a_question_holds_no_lock_and_approves_only_what_it_showed(lab):
 def test_a_deployment_between_the_plan_and_the_lock_is_noticed(lab):
     def plan(execution):
         if lab.swarm.names("services"):
-            return [function_step("delete", pytest.fail, [LOSS])]
+            return [FunctionStep("delete", pytest.fail, [LOSS])]
         lab.create_service("late")
         lab.swarm.find("services", "late")["UpdatedAt"] = "2999-01-01T00:00:00.123456789Z"
-        return [function_step("delete", pytest.fail)]
+        return [FunctionStep("delete", pytest.fail)]
 
     with pytest.raises(UsageError, match="volume late"):
         run(lab, plan, yes=True)
@@ -146,7 +146,10 @@ def test_a_deployment_between_the_plan_and_the_lock_is_noticed(lab):
 
 @pytest.mark.parametrize("planned", [[], [replace(LOSS, loses_data=False)]])
 def test_a_step_looks_again_before_it_deletes(lab, planned):
-    step, lines = function_step("delete", lambda: "deleted", planned, look_again=lambda: [LOSS]), []
+    step, lines = (
+        FunctionStep("delete", lambda: "deleted", planned, find_effects=lambda: [LOSS]),
+        [],
+    )
     with pytest.raises(UsageError, match="did not delete, because the cluster has changed"):
         run(lab, lambda _: [step], yes=True)
     assert run(lab, lambda _: [step], delete_volumes=True, show=lines.append) == "deleted"
@@ -156,15 +159,15 @@ def test_a_step_looks_again_before_it_deletes(lab, planned):
 @pytest.mark.parametrize("reach", list(Reach)[1:])
 def test_only_steps_on_the_workspace_run_for_an_imported_cluster(lab, reach):
     lab.store.imported.write_text('{"home": "elsewhere"}')
-    assert run(lab, lambda _: [function_step("a", lambda: "ran", reach=Reach.WORKSPACE)]) == "ran"
+    assert run(lab, lambda _: [FunctionStep("a", lambda: "ran", reach=Reach.WORKSPACE)]) == "ran"
     with pytest.raises(UsageError, match="was imported"):
-        run(lab, lambda _: [function_step("a", pytest.fail, reach=reach)])
+        run(lab, lambda _: [FunctionStep("a", pytest.fail, reach=reach)])
 
 
 @pytest.mark.parametrize("repairs", [False, True])
 def test_unfinished_work_comes_first_except_before_a_repair(lab, repairs):
     journal.MOVE.write(lab.store, [])
-    step = function_step("a", lambda: journal.MOVE.exists(lab.store), repairs=repairs)
+    step = FunctionStep("a", lambda: journal.MOVE.exists(lab.store), repairs=repairs)
     assert run(lab, lambda _: [step]) == repairs
 
 
@@ -195,7 +198,7 @@ def test_a_step_without_a_deletion_waits_for_an_election(lab):
         if lab.now < 20:
             raise refusal(503, "The swarm does not have a leader.")
 
-    listing = function_step("list", lambda: lab.swarm.names("configs"))
+    listing = FunctionStep("list", lambda: lab.swarm.names("configs"))
     with lab.at("POST /configs/create", elect):
         assert run(lab, lambda _: [listing]) == [CLUSTER]
 
@@ -211,7 +214,7 @@ def test_a_later_step_is_refused_if_the_lock_cannot_be_regained(lab):
         if lost:
             raise refusal(500, "no space left on device")
 
-    steps = [function_step("sleep", lose), function_step("stop", pytest.fail, [STOP])]
+    steps = [FunctionStep("sleep", lose), FunctionStep("stop", pytest.fail, [STOP])]
     with lab.at("POST /configs/create", fill_disk), pytest.raises(MachineError, match="not stop"):
         run(lab, lambda _: steps)
 
@@ -243,8 +246,8 @@ def test_one_error_does_not_let_a_later_step_delete_unlocked(lab, error):
             raise errors.pop()
 
     steps = [
-        function_step("sleep", lose),
-        function_step("delete", lambda: lab.swarm.names("configs"), [LOSS]),
+        FunctionStep("sleep", lose),
+        FunctionStep("delete", lambda: lab.swarm.names("configs"), [LOSS]),
     ]
     with lab.at("GET /configs", fail):
         assert run(lab, lambda _: steps, delete_volumes=True) == [CLUSTER]
@@ -257,13 +260,13 @@ def test_a_lost_quorum_or_a_repair_waits_for_no_election(unformed, off, repairs)
     for number in off:
         lab[number].power(on=False)
     lab.swarm.has_leader = False
-    step = function_step("delete", lambda: lab.now, [LOSS], repairs=repairs)
+    step = FunctionStep("delete", lambda: lab.now, [LOSS], repairs=repairs)
     assert run(lab, lambda _: [step], delete_volumes=True) < 5
 
 
 def test_no_thread_outlives_a_command(lab):
     before = set(threading.enumerate())
-    assert set(run(lab, lambda _: [function_step("list", threading.enumerate)])) - before
+    assert set(run(lab, lambda _: [FunctionStep("list", threading.enumerate)])) - before
     assert set(threading.enumerate()) <= before
 
 
@@ -277,20 +280,20 @@ def test_a_cluster_without_a_swarm_misses_no_lock(lab):
 
 def test_a_repair_takes_the_lock_once_the_swarm_has_a_leader(lab):
     lab.swarm.has_leader = False
-    election = function_step("elect", lambda: setattr(lab.swarm, "has_leader", True))
-    listing = function_step("stop", lambda: lab.swarm.names("configs"), [STOP], repairs=True)
+    election = FunctionStep("elect", lambda: setattr(lab.swarm, "has_leader", True))
+    listing = FunctionStep("stop", lambda: lab.swarm.names("configs"), [STOP], repairs=True)
     assert run(lab, lambda _: [election, listing]) == [CLUSTER]
 
 
 def test_a_plan_is_made_again_if_nobody_can_tell_what_has_changed(lab):
     plans = iter([[], [LOSS]])
     with lab.at("GET /services"), pytest.raises(UsageError, match="volume late"):
-        run(lab, lambda _: [function_step("delete", pytest.fail, next(plans))], yes=True)
+        run(lab, lambda _: [FunctionStep("delete", pytest.fail, next(plans))], yes=True)
 
 
 def test_a_question_after_unfinished_work_holds_no_lock(lab):
     journal.MOVE.write(lab.store, [])
-    listing, seen = function_step("list", lambda: lab.swarm.names("configs"), question="?"), []
+    listing, seen = FunctionStep("list", lambda: lab.swarm.names("configs"), question="?"), []
     assert run(lab, lambda _: [listing], prompt=lambda _: seen.append(listing.run())) == [CLUSTER]
     assert seen == [[]]
 
@@ -389,7 +392,7 @@ def test_work_on_the_engines_is_locked_but_needs_no_quorum(lab, has_leader):
 
 
 def test_a_nested_command_locks_through_the_outer_one(lab):
-    listing = function_step("list", lambda: lab.swarm.names("configs"))
-    outer = function_step("call", lambda: run(lab, lambda _: [listing]), disturbs=False)
+    listing = FunctionStep("list", lambda: lab.swarm.names("configs"))
+    outer = FunctionStep("call", lambda: run(lab, lambda _: [listing]), disturbs=False)
     assert run(lab, lambda _: [outer]) == [CLUSTER]
     assert listing.run() == []
