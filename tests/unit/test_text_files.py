@@ -24,6 +24,7 @@ ENCODINGS = {
     "utf-8 with a mark": lambda text: codecs.BOM_UTF8 + text.encode(),
     "utf-16 from Windows": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
     "utf-16 big endian": lambda text: codecs.BOM_UTF16_BE + text.encode("utf-16-be"),
+    "utf-16 without a mark": lambda text: text.encode("utf-16-le"),
     "utf-32": lambda text: text.encode("utf-32"),
 }
 
@@ -43,7 +44,7 @@ def play(folder: Path):
 
 
 @pytest.mark.parametrize("encoding", ENCODINGS)
-def test_files_with_a_byte_order_mark_are_read(tmp_path: Path, encoding: str) -> None:
+def test_files_in_unicode_encodings_are_read(tmp_path: Path, encoding: str) -> None:
     write(tmp_path, ENCODINGS[encoding])
     result = play(tmp_path)
     assert result.returncode == 0, result.stdout + result.stderr
@@ -64,7 +65,7 @@ def test_comments_of_ini_files_may_be_latin_1(tmp_path: Path) -> None:
         ("hosts.ini", b"[web]\none city=K\xf6ln\n", "hosts.ini:2"),
         ("more.yml", b"all:\n  vars: {a: \xe9}\n", "more.yml:2"),
         ("site.yml", b"# \xe9\n[]", "Latin-1"),
-        ("ansible.cfg", FILES["ansible.cfg"].encode("utf-16-le"), "UTF-16"),
+        ("ansible.cfg", FILES["ansible.cfg"].encode("utf-16-le")[:-1], "UTF-16"),
         ("site.yml", FILES["site.yml"].encode("utf-16")[:-1], "UTF-16"),
     ],
 )

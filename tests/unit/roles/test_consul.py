@@ -356,23 +356,20 @@ def test_the_official_url_replaces_a_remembered_mirror() -> None:
     assert shown == official == "https://releases.hashicorp.com/consul"
 
 
-@pytest.mark.parametrize(("requested", "version"), [("", "1.21.5"), ("1.22.7", "1.22.7")])
-def test_the_deprecated_source_mirror_installs_a_release(
-    tmp_path: Path, requested: str, version: str
-) -> None:
+def test_a_release_is_installed_from_a_mirror(tmp_path: Path) -> None:
     tasks = """
         - import_role: {name: consul, tasks_from: choose_version.yml}
-        - debug: {msg: "{{ [consul_chosen_source, consul_chosen_version, consul_download_url] }}"}
+        - debug: {msg: "{{ [consul_chosen_source, consul_chosen_version, consul_shown_url] }}"}
     """
     settings = {
-        "consul_source": "mirror",
-        "consul_mirror_url": "https://m",
-        "consul_version": requested,
+        "consul_source": "release",
+        "consul_release_url": "https://m",
+        "consul_version": "1.22.7",
         "consul_installed_version": "",
         "consul_newest_in_play": "",
     }
     run = run_tasks(tmp_path, dedent(tasks), {}, settings, check=False)
-    assert run.messages("n1")[-1] == ["release", version, "https://m"]
+    assert run.messages("n1")[-1] == ["release", "1.22.7", "https://m"]
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,7 @@ def test_it_notices_an_empty_start_while_the_node_with_the_data_is_down(shop, di
     shop.run("deploy rm shop --yes")
     shop[2].power(on=False)
     disable("stacks.planning.home_records.refuse_silent_holders")
-    disable("stacks.planning.left_behind._name_silent_holders")
+    disable("stacks.planning.left_behind.unseen_files._name_silent_holders")
     require_noticed(shop, shop.compose(postgres=DB), "data on lab-node-2")
 
 

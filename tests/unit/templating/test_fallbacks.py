@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from provision import deprecation
 from provision.errors import TemplateError
 from provision.located import trust
 from provision.templating import Templar
@@ -18,7 +17,6 @@ from provision.templating.plugins import PLUGINS
 @pytest.fixture(autouse=True)
 def without_ansible(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(PLUGINS, "loader", lambda kind: None)
-    monkeypatch.setattr(deprecation, "_reported", set())
 
 
 def evaluate(expression: str, **variables: Any) -> Any:
@@ -40,12 +38,11 @@ def evaluate(expression: str, **variables: Any) -> Any:
         ("'x' | macaddr", False),
     ],
 )
-def test_a_short_name_works_and_names_the_full_one(
+def test_a_short_name_works_without_a_warning(
     expression: str, expected: Any, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert evaluate(expression) == expected
-    [line] = capsys.readouterr().err.splitlines()
-    assert "is deprecated; use `ansible.utils." in line
+    assert capsys.readouterr().err == ""
 
 
 def test_json_query_sees_rendered_values(capsys: pytest.CaptureFixture[str]) -> None:
@@ -70,5 +67,5 @@ def test_get_path_never_evaluates_its_path() -> None:
         evaluate("{'a': 1} | ansible.utils.get_path('a + 1')")
 
 
-def test_same_file_accepts_its_old_argument() -> None:
-    assert evaluate("['/' is same_file(other='/.'), '/' is same_file('/dev')]") == [True, False]
+def test_same_file_compares_the_files_of_two_paths() -> None:
+    assert evaluate("['/' is same_file('/.'), '/' is same_file('/dev')]") == [True, False]

@@ -153,7 +153,8 @@ def test_the_installation_outlives_the_agent(root, monkeypatch):
     os.mkfifo(root / "pipe")
     replace_apt(root, monkeypatch, "read line < pipe; echo unpacking; touch finished")
     program = (
-        "import sys; from provision.agent import aptget, upgrades; aptget.has_lists = lambda: True;"
+        "import sys; from provision.agent.cluster import upgrades;"
+        "from provision.agent.packages import aptget; aptget.has_lists = lambda: True;"
         "upgrades.PREFERENCES = sys.argv[1]; upgrades.install({})"
     )
     with (

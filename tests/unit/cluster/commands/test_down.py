@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from provision.cluster.nodes.former_servers import leaving_commands
+from provision.cluster.nodes.former_servers import commands_to_leave, leaving_parts
 from provision.verify.checks.base import ClusterView, Node
 from tests.unit.fake_nodes import FakeNodes
 
@@ -31,9 +31,10 @@ def commands(swarm: Sequence[str], consul: Sequence[str], identity: str = "id of
             "/v1/agent/members": [{"Name": name} for name in consul],
         }
     )
-    commands_by_node = leaving_commands(ClusterView(NODES, nodes), {"server"}, lambda node: "/data")
-    assert list(commands_by_node) == ["server"]
-    return "; ".join(commands_by_node["server"])
+    formed = {"swarm": ["server"], "consul": ["server"]}
+    parts = leaving_parts(ClusterView(NODES, nodes), {"server"}, formed)
+    assert list(parts) == ["server"]
+    return "; ".join(commands_to_leave(parts["server"], "/data"))
 
 
 def test_a_server_leaves_the_swarm_and_consul() -> None:
