@@ -11,14 +11,17 @@ import pytest
 from provision.cli.app import run
 from provision.cli.shape_options import request_from
 from provision.cluster.cluster import requested_declaration
-from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.project.project_file import FILE, SCHEMA, ProjectFile, read_project_file
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
-SERVER = Named("web", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.1", "port": "2222"})
-IMPORTED = tuple(Named(f"lab-node-{n}", n, "static") for n in (1, 2, 4))
+SERVER = DeclaredNode(
+    "web", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.1", "port": "2222"}
+)
+IMPORTED = tuple(DeclaredNode(f"lab-node-{n}", n, "static") for n in (1, 2, 4))
 
 
 @pytest.fixture
@@ -31,10 +34,20 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def create(project: Path, shape: Shape, name: str = "lab") -> None:
+def create(project: Path, declaration: Declaration, name: str = "lab") -> None:
     """Write the state of a cluster whose machines exist."""
-    machines = {spec.name: Endpoint("192.0.2.1", "root") for spec in shape.specs(name)}
-    static_cluster(project.parent / "state", machines, shape, name=name)
+    machines = {spec.name: Endpoint("192.0.2.1", "root") for spec in declaration.specs()}
+    static_cluster(project.parent / "state", machines, declaration, name=name)
+
+
+def as_created(declaration: Declaration) -> Declaration:
+    """Return the declaration that an imported cluster has in its managing workspace."""
+    return declaration.with_nodes(
+        dataclasses.replace(node, driver=None, image=declaration.defaults.image)
+        if node.is_numbered and node.is_server
+        else node
+        for node in declaration.nodes
+    )
 
 
 def test_a_new_cluster_has_the_name_of_the_folder_and_examples_that_work(project: Path) -> None:
@@ -52,47 +65,47 @@ def test_a_name_that_yaml_reads_as_another_type_is_quoted(project: Path, name: s
 
 
 @pytest.mark.parametrize(
-    "shape",
+    "declaration",
     [
-        Shape(nodes=4, memory=1024, cpus=0.5, disk=20),
-        Shape(nodes=2, managers=2),
-        Shape(nodes=4, numbers=(1, 3, 4, 5), leaders=(1, 3, 5), image="trixie"),
-        Shape(nodes=1, managers=1, image="bookworm", releases={1: "trixie"}),
-        Shape(nodes=2, managers=1, image="bookworm", releases={1: "trixie"}),
-        Shape(nodes=1, managers=1, image="registry.example/node:1", subnet="10.8.0.0/24"),
-        Shape(nodes=1, managers=1, insecure_consul=True, autolock=False, drain_managers=True),
-        Shape(nodes=0, managers=1, named=(SERVER,)),
-        Shape(nodes=0, managers=1, named=(*IMPORTED, SERVER), leaders=(2,)),
+        declared(nodes=4, memory=1024, cpus=0.5, disk=20),
+        declared(nodes=2, managers=2),
+        declared(nodes=4, numbers=(1, 3, 4, 5), leaders=(1, 3, 5), image="trixie"),
+        declared(nodes=1, managers=1, image="bookworm", releases={1: "trixie"}),
+        declared(nodes=2, managers=1, image="bookworm", releases={1: "trixie"}),
+        declared(nodes=1, managers=1, image="registry.example/node:1", subnet="10.8.0.0/24"),
+        declared(nodes=1, managers=1, insecure_consul=True, autolock=False, drain_managers=True),
+        declared(nodes=0, managers=1, named=(SERVER,)),
+        declared(nodes=0, managers=1, named=(*IMPORTED, SERVER), leaders=(2,)),
     ],
 )
 def test_up_changes_nothing_with_the_file_of_an_existing_cluster(
-    project: Path, shape: Shape
+    project: Path, declaration: Declaration
 ) -> None:
-    create(project, shape)
+    create(project, declaration)
     assert run(["init", "lab"]) == 0
-    declared = read_project_file(project)
-    assert declared.servers == (("web=192.0.2.1:2222",) if SERVER in shape.named else ())
+    file = read_project_file(project)
+    assert file.servers == (("web=192.0.2.1:2222",) if SERVER.name in declaration.names else ())
     # `up` would log in to the servers to read their names.
-    declared = dataclasses.replace(declared, servers=())
+    file = dataclasses.replace(file, servers=())
     store = ClusterStore(project.parent / "state", "lab")
-    requested = requested_declaration(store, store.read(), request_from({}, declared))
-    assert Shape.of(requested).as_created() == shape.as_created()
+    requested = requested_declaration(store, store.read(), request_from({}, file))
+    assert as_created(requested) == as_created(declaration)
 
 
 def test_machines_that_the_file_cannot_describe_are_named(
     project: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    database = Named(
+    database = DeclaredNode(
         "db", FIRST_NAMED_INDEX + 1, "static", options={"address": "192.0.2.2", "key": "/k"}
     )
-    create(project, Shape(nodes=0, managers=1, named=(SERVER, database)))
+    create(project, declared(nodes=0, managers=1, named=(SERVER, database)))
     assert run(["init", "lab"]) == 0
     assert read_project_file(project).servers == ("web=192.0.2.1:2222",)
     assert "but `provision up` keeps them: db\n" in capsys.readouterr().out
 
 
 def test_variables_of_an_earlier_file_are_kept(project: Path) -> None:
-    create(project, Shape(nodes=1, managers=1))
+    create(project, declared(nodes=1, managers=1))
     store = ClusterStore(project.parent / "state", "lab")
     variables = {"consul_dns": True, "docker_daemon_options": {"format": "{{.Name}}"}}
     ProjectFile(variables=variables).store_variables(store)
@@ -101,7 +114,7 @@ def test_variables_of_an_earlier_file_are_kept(project: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("existing", "words", "declared"),
+    ("existing", "words", "expected"),
     [
         (["swarm"], [], ("swarm", 4)),
         (["swarm", "my-project"], [], ("my-project", 4)),
@@ -111,13 +124,13 @@ def test_variables_of_an_earlier_file_are_kept(project: Path) -> None:
     ],
 )
 def test_without_a_name_a_cluster_that_exists_is_declared(
-    project: Path, existing: list[str], words: list[str], declared: tuple[str, int]
+    project: Path, existing: list[str], words: list[str], expected: tuple[str, int]
 ) -> None:
     for name in existing:
-        create(project, Shape(nodes=4), name=name)
+        create(project, declared(nodes=4, cluster=name), name=name)
     assert run(["init", *words]) == 0
     file = read_project_file(project)
-    assert (file.name, file.shape["nodes"]) == declared
+    assert (file.name, file.shape["nodes"]) == expected
 
 
 def test_files_that_exist_are_never_changed(

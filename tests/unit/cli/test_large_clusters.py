@@ -12,7 +12,6 @@ from provision.access.view import Finding
 from provision.cli.app import run
 from provision.cluster.commands.status import CheckStatus, NodeStatus, Status
 from provision.cluster.connections.each_machine import raise_failures
-from provision.cluster.model.shape import Shape
 from provision.cluster.up import Up
 from provision.errors import MachineError
 from provision.machines.driver import Endpoint
@@ -20,6 +19,7 @@ from provision.report.command_output import CommandOutput
 from provision.runner import events
 from provision.verify.results import CheckResult
 from provision.verify.run import Verdict
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 SCREEN = 24
@@ -137,13 +137,13 @@ def test_verify_shows_each_failure_of_all_nodes_once(command: Command) -> None:
 
 
 def test_up_lists_equal_nodes_once(command: Command, tmp_path: Path) -> None:
-    shape = Shape(nodes=30, managers=3)
+    declaration = declared(nodes=30, managers=3)
     endpoints = {
         name: Endpoint(f"127.0.0.{number}", "root", cluster_address=f"127.0.0.{number}")
-        for number, name in enumerate(shape.declaration("lab").names, 1)
+        for number, name in enumerate(declaration.names, 1)
     }
     machines = dict.fromkeys(endpoints, "running") | {"lab-node-30": "created"}
-    result = Up(static_cluster(tmp_path, endpoints, shape), machines, ())
+    result = Up(static_cluster(tmp_path, endpoints, declaration), machines, ())
     text = command(lambda *_, **__: result, "up")
     assert "and 25 more like it: lab-node-5 to lab-node-29" in text
     assert "\nlab-node-30 " in text

@@ -5,7 +5,6 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
-from provision.cluster.model.shape import Shape
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster
 
@@ -51,7 +50,7 @@ def test_use_selects_and_prints_the_cluster_of_later_commands(
 ) -> None:
     for name in ("lab", "shop"):
         machines = {f"{name}-node-1": Endpoint("192.0.2.1", "root")}
-        static_cluster(state, machines, Shape(nodes=1, managers=1), name=name)
+        static_cluster(state, machines, name=name)
     assert run(["use", "lab"]) == 0
     assert capsys.readouterr() == ("commands now use cluster lab\n", "")
     assert run(["use"]) == 0

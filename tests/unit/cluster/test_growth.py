@@ -4,20 +4,20 @@ from pathlib import Path
 from unittest.mock import Mock, patch
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.model.shape import Shape
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.nodes.creation import create_missing
 from provision.machines.driver import Endpoint
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 
 def large_cluster(folder: Path) -> Cluster:
-    shape = Shape(nodes=30, managers=3)
+    declaration = declared(nodes=30, managers=3)
     endpoints = {
         name: Endpoint(f"127.0.0.{number}", "root", cluster_address=f"127.0.0.{number}")
-        for number, name in enumerate(shape.declaration("lab").names, 1)
+        for number, name in enumerate(declaration.names, 1)
     }
-    return static_cluster(folder, endpoints, shape)
+    return static_cluster(folder, endpoints, declaration)
 
 
 def test_the_inventory_is_loaded_again_only_after_a_change(tmp_path: Path) -> None:

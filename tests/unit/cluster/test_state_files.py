@@ -18,12 +18,13 @@ from hypothesis import strategies as st
 
 from provision.cluster.cluster import GOSSIP_KEY, Cluster, with_new_secrets
 from provision.cluster.commands.sharing import origin
+from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.inventory_file import inventory_text
-from provision.cluster.model.shape import Named, Shape
 from provision.errors import ProvisionError
 from provision.machines.driver import Endpoint
 from provision.machines.static import StaticDriver
 from provision.runner.connections.ssh_arguments import parse
+from tests.declarations import declared
 from tests.examples import examples
 from tests.unit.cluster.static_cluster import static_cluster
 
@@ -50,11 +51,13 @@ def _create_workspace(folder: Path) -> Path:
         for n, name in enumerate(("db-1", "db-2"), 1)
     }
     named = [
-        Named(name, 100 + n, "static", options={"address": endpoint.address}, tls_sans=("db",))
+        DeclaredNode(
+            name, 100 + n, "static", options={"address": endpoint.address}, tls_sans=("db",)
+        )
         for n, (name, endpoint) in enumerate(endpoints.items(), 1)
     ]
-    shape = Shape(nodes=0, managers=1, named=named, labels={"db-1": {"disk": "ssd"}})
-    cluster = static_cluster(folder, endpoints, shape)
+    declaration = declared(nodes=0, managers=1, named=named, labels={"db-1": {"disk": "ssd"}})
+    cluster = static_cluster(folder, endpoints, declaration)
     with cluster.store.lock(imported=True):
         cluster.save()
     for n, (name, endpoint) in enumerate(endpoints.items(), 1):
@@ -141,13 +144,13 @@ def test_a_damaged_file_is_read_or_refused(
 
 
 def test_inventory_groups_by_role_and_pins_host_keys() -> None:
-    shape = Shape.declare({"nodes": 4})
-    specs = shape.specs("lab")
+    declaration = declared(nodes=4)
+    specs = declaration.specs()
     endpoints = {
         spec.name: Endpoint(f"10.9.0.{spec.index}", "root", key_file=Path("/k/id"))
         for spec in specs
     }
-    nodes = [shape.node(spec, endpoints[spec.name].address) for spec in specs]
+    nodes = [declaration.resolve(node, endpoints[node.name].address) for node in declaration.nodes]
     inventory = yaml.safe_load(
         inventory_text("lab", "10.9.0.0/24", nodes, endpoints, Path("/k/known_hosts"))
     )["all"]
@@ -167,9 +170,9 @@ def test_inventory_groups_by_role_and_pins_host_keys() -> None:
 
 
 def test_servers_outside_the_subnet_are_reached_without_a_proxy() -> None:
-    shape = Shape.declare({"nodes": 3})
+    declaration = declared(nodes=3)
     addresses = ["10.9.0.1", "192.0.2.7", "db.example.com"]
-    nodes = [shape.node(s, a) for s, a in zip(shape.specs("lab"), addresses, strict=True)]
+    nodes = [declaration.resolve(n, a) for n, a in zip(declaration.nodes, addresses, strict=True)]
     endpoints = {node.name: Endpoint(node.address, "root") for node in nodes}
     text = inventory_text("lab", "10.9.0.0/24", nodes, endpoints, Path("/k/known_hosts"))
     no_proxy = yaml.safe_load(text)["all"]["vars"]["cluster_no_proxy"]
@@ -185,11 +188,11 @@ def test_the_gossip_key_is_created_once() -> None:
 
 def test_a_workspace_path_can_contain_a_space() -> None:
     known_hosts = Path("/my projects/known_hosts")
-    shape = Shape.declare({"nodes": 1})
-    spec = shape.specs("lab")[0]
+    declaration = declared(1, 1)
+    (node,) = declaration.nodes
     endpoint = Endpoint("10.9.0.1", "root")
     text = inventory_text(
-        "lab", None, [shape.node(spec, "10.9.0.1")], {spec.name: endpoint}, known_hosts
+        "lab", None, [declaration.resolve(node, "10.9.0.1")], {node.name: endpoint}, known_hosts
     )
     arguments = yaml.safe_load(text)["all"]["hosts"]["lab-node-1"]["ansible_ssh_common_args"]
     assert parse(arguments, "ansible_ssh_common_args").known_hosts == str(known_hosts)
@@ -200,7 +203,7 @@ def test_a_workspace_path_can_contain_a_space() -> None:
 
 def test_a_machine_that_up_is_about_to_remove_can_be_reached(tmp_path: Path) -> None:
     endpoints = {f"lab-node-{n}": Endpoint("127.0.0.1", "root", port=n) for n in (1, 2)}
-    cluster = static_cluster(tmp_path, endpoints, Shape(nodes=2, managers=1))
+    cluster = static_cluster(tmp_path, endpoints, declared(nodes=2, managers=1))
     targets = cluster.targets()
     cluster.declaration = cluster.declaration.without("lab-node-2")
     assert cluster.targets() == targets

@@ -1,11 +1,13 @@
 """The files in a cluster's directory: atomic, private, and readable by OpenSSH."""
 
+import json
 import os
 import re
 import stat
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +16,7 @@ import pytest
 from provision.errors import DataError, UsageError
 from provision.machines.driver import Endpoint, MachineSpec
 from provision.machines.store import ClusterState, ClusterStore, MachineRecord
+from tests.declarations import declared
 
 KEYS = ("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPCTIbMbmwZFIdOOAJCxA4QtVW+MgdtR6QLtAuFafRFr",)
 
@@ -32,6 +35,11 @@ def endpoint(store: ClusterStore, port: int = 22) -> Endpoint:
         cluster_address="10.9.0.11",
         host_keys=KEYS,
     )
+
+
+def state_of(name: str) -> ClusterState:
+    declaration = json.loads(json.dumps(declared(1, 1, cluster=name).for_state()))  # No tuples.
+    return ClusterState(name, "docker", {}, None, declaration, {})
 
 
 def write(store: ClusterStore, state: ClusterState) -> None:
@@ -63,7 +71,7 @@ def test_the_state_is_read_as_it_was_written(store: ClusterStore) -> None:
         "docker",
         {"privileged": "no"},
         "172.30.1.0/24",
-        {"nodes": 1, "subnet": None},
+        state_of("lab").declaration,
         {spec.name: MachineRecord(spec, endpoint(store))},
     )
     with store.lock():
@@ -91,7 +99,7 @@ def test_the_state_is_read_as_it_was_written(store: ClusterStore) -> None:
     ],
 )
 def test_a_damaged_state_has_a_location_and_a_hint(store: ClusterStore, content: bytes) -> None:
-    write(store, ClusterState("lab", "docker"))
+    write(store, state_of("lab"))
     store.state_file.write_bytes(content)
     with pytest.raises(DataError, match="damaged") as caught:
         store.read()
@@ -120,25 +128,25 @@ def test_no_value_can_add_a_line_to_sshs_files(change: dict[str, Any]) -> None:
 
 
 def test_the_state_of_a_later_version_is_refused(store: ClusterStore) -> None:
-    write(store, ClusterState("lab", "docker"))
+    write(store, state_of("lab"))
     store.state_file.write_text('{"version": 99, "anything": 1}')
     with pytest.raises(DataError, match="later version"):
         store.read()
 
 
 def test_a_failed_write_keeps_the_old_file_and_leaves_no_other(store: ClusterStore) -> None:
-    write(store, ClusterState("lab", "docker"))
+    write(store, state_of("lab"))
     with pytest.raises(TypeError):
-        write(store, ClusterState("lab", "docker", shape={"odd": object()}))
+        write(store, replace(state_of("lab"), driver_options={"odd": object()}))
     with pytest.raises(UnicodeEncodeError):
         store.write_inventory("\udc80")
-    assert store.read() == ClusterState("lab", "docker")
+    assert store.read() == state_of("lab")
     assert sorted(path.name for path in store.directory.iterdir()) == ["lock", "state.json"]
 
 
 def test_only_clusters_with_a_state_are_listed(tmp_path: Path) -> None:
     for name in ("b", "a"):
-        write(ClusterStore(tmp_path, name), ClusterState(name, "docker"))
+        write(ClusterStore(tmp_path, name), state_of(name))
     with ClusterStore(tmp_path, "only-locked").lock():
         assert ClusterStore.names(tmp_path) == ["a", "b"]
     ClusterStore(tmp_path, "a").remove()
@@ -178,9 +186,9 @@ def test_the_lock_is_released_when_its_process_ends(store: ClusterStore) -> None
 
 def test_the_state_is_locked_before_it_is_read_or_written(store: ClusterStore) -> None:
     with pytest.raises(RuntimeError, match="only be written under its lock"):
-        store.write(ClusterState("lab", "docker"))
+        store.write(state_of("lab"))
     with store.lock():
-        store.write(ClusterState("lab", "docker"))
+        store.write(state_of("lab"))
         assert store.read() is not None
     store.read()
     with pytest.raises(RuntimeError, match="read before it was locked"), store.lock():
@@ -207,7 +215,7 @@ def test_a_refused_cluster_leaves_no_files(tmp_path: Path) -> None:
         pass
     assert list(tmp_path.iterdir()) == [root], "the folder existed before"
     with store.lock():
-        store.write(ClusterState("lab", "docker"))
+        store.write(state_of("lab"))
     public_key = store.ensure_keypair()
     store.forget_state()
     with store.lock():
@@ -222,7 +230,7 @@ def test_git_ignores_the_state_folder(tmp_path: Path, root: str, existing: bool)
     if existing:
         store.directory.mkdir(parents=True)
         (store.directory / "ca-key.pem").write_text("written by an earlier version")
-    write(store, ClusterState("lab", "docker"))
+    write(store, state_of("lab"))
     store.write_secrets({"consul_acl_seed": "secret"})
     store.ensure_keypair()
     subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
@@ -233,7 +241,7 @@ def test_git_ignores_the_state_folder(tmp_path: Path, root: str, existing: bool)
 
 def test_the_identity_does_not_depend_on_the_state(store: ClusterStore) -> None:
     identity = store.ensure_identity()
-    write(store, ClusterState("lab", "docker"))
+    write(store, state_of("lab"))
     store.forget_state()
     assert store.read() is None
     assert store.ensure_identity() == identity

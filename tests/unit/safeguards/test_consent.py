@@ -6,9 +6,9 @@ import pytest
 
 from provision.cluster.commands.bootstrap.plan import BootstrapSnapshot, plan
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.model.shape import Shape
 from provision.cluster.survey.model import Container, NodeSurvey, Survey, Volume
 from provision.cluster.swarm import restart_steps
+from tests.declarations import declared
 
 ENDING_TASKS = ["node drain 3", "machine stop 3", "machine kill 3", "machine restart 3", "stop"]
 
@@ -55,7 +55,7 @@ def test_a_repair_that_restarts_docker_counts_the_volume_of_a_temporary_containe
         node, containers=(container,), volumes=(Volume(volume, node, containers=("job",)),)
     )
     snapshot = BootstrapSnapshot({}, restarting=[node], survey=Survey({node: contents}))
-    declaration = Shape(1, 1, has_consul=False).declaration("lab")
+    declaration = declared(1, 1, has_consul=False)
     steps = plan(snapshot, declaration, ["swarm"], attempt=None, in_turn=False)
     assert [e.name for step in steps for e in step.effects() if e.loses_data] == [volume]
 

@@ -9,7 +9,6 @@ import pytest
 
 from provision.api import open_cluster
 from provision.cluster.cluster import Cluster
-from provision.cluster.model.shape import Shape
 from provision.errors import MachineError, UsageError
 from provision.machines.capacity import Capacity
 from provision.machines.driver import DoesNotFit
@@ -340,11 +339,12 @@ def test_programs_see_plain_machines_apart_from_the_nodes(unformed, hosts):
     assert opened.plain_machines == ["lab-db", "lab-proxy"]
     assert opened.nodes == cluster.declaration.names
     assert [connection.host for connection in opened.group("lab-db")] == ["lab-db"]
-    assert cluster.shape.total == len(opened.nodes)
-    assert Shape(**lab.store.read().shape, has_consul=False) == cluster.shape
-    before = cluster.declaration
-    cluster.shape = cluster.shape
-    assert cluster.declaration.plain_machines == before.plain_machines
+    shape, stored = cluster.shape, lab.store.read().shape
+    assert shape.nodes == stored["nodes"] == 0
+    assert [node.name for node in shape.named] == opened.nodes
+    assert [node["name"] for node in stored["named"]] == opened.nodes
+    assert [machine.name for machine in shape.plain_machines] == opened.plain_machines
+    assert [machine["name"] for machine in stored["plain_machines"]] == opened.plain_machines
     assert cluster.declaration.is_rehearsal
     if not opened.nodes:
         for call in (opened.bootstrap, opened.group):

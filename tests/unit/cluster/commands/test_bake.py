@@ -17,12 +17,12 @@ from provision.cluster.commands.bake import (
     software_variables,
     with_baked_images,
 )
-from provision.cluster.model.shape import Shape
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.steps.playbooks import PlaybookFailed
 from provision.cluster.survey.versions import CONSUL, DOCKER_SOURCE
 from provision.machines.store import ClusterStore
 from provision.resources import resource
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 INSTALL_TASK_FILES = {
@@ -71,7 +71,7 @@ def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
     driver: Any = SimpleNamespace(name="docker")
     store = ClusterStore(tmp_path, "c")
     cluster = Cluster(
-        store, Shape(nodes=4, releases={2: "trixie"}).declaration(store.name), driver, {}, None, {}
+        store, declared(nodes=4, releases={2: "trixie"}, cluster="c"), driver, {}, None, {}
     )
     with store.lock():
         cluster.save()
@@ -80,7 +80,7 @@ def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
         "consul_version: 1.8.7\ndocker_log_max_size: 5m\n",
     )
     store.write_file(store.directory / "host_vars" / "c-node-3.yml", "docker_python_sdk: true\n")
-    specs = cluster.shape.specs("c")
+    specs = cluster.declaration.specs()
     machines = with_baked_images(cluster, specs, {}, progress=lambda machine, line: None)
     assert [spec.image for spec in machines] == ["image-1", "image-2", "image-3", "image-1"]
     assert bake_calls == [

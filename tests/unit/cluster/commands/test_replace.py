@@ -1,15 +1,15 @@
 """The effects that `node replace` announces. tests/unit/safeguards tests the copy itself."""
 
 from provision.cluster.commands.replace import SaveData
-from provision.cluster.model.shape import Shape
 from provision.cluster.nodes.data.selection import Selection
 from provision.cluster.nodes.planning import plan_replacement
 from provision.cluster.nodes.snapshot import NodesSnapshot
+from tests.declarations import declared
 from tests.unit.cluster.survey.test_removal_effects import container, service, survey
 
 
 def plan(nodes, name, carried, *, force):
-    snapshot = NodesSnapshot(Shape(2, 1).declaration("lab"), nodes)
+    snapshot = NodesSnapshot(declared(2, 1), nodes)
     steps = plan_replacement(
         snapshot, name, carried, SaveData(name, Selection()), force=force, wait=1
     )

@@ -17,9 +17,9 @@ from provision.cluster.connections import node_ports, tunnels
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.consul import access
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.model.shape import Shape
 from provision.errors import Unreachable
 from provision.machines.driver import ENGINE_PORT, Endpoint
+from tests.declarations import declared
 from tests.ssh_home import SshHome, ssh_home
 from tests.unit.cluster.static_cluster import static_cluster
 
@@ -48,7 +48,7 @@ def home(tmp_path: Path) -> Iterator[SshHome]:
 @pytest.fixture
 def cluster(tmp_path: Path, home: SshHome) -> Cluster:
     endpoint = Endpoint(ADDRESS, "root", cluster_address="127.0.0.2", destination="web")
-    cluster = static_cluster(tmp_path, {NODE: endpoint, OTHER: endpoint}, Shape(2, 1))
+    cluster = static_cluster(tmp_path, {NODE: endpoint, OTHER: endpoint}, declared(2, 1))
     docker_tls.ensure(cluster)
     return cluster
 

@@ -9,9 +9,9 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands.machine.transfer import copy_command
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.machine_lookup import ClusterMachine
-from provision.cluster.model.shape import Shape
 from provision.errors import MachineError
 from provision.machines.driver import Endpoint
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 NODE, OTHER = "lab-node-1", "lab-node-2"
@@ -22,7 +22,7 @@ DATA = bytes(range(256)) * 4096
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     endpoints = {NODE: Endpoint("127.0.0.1", "root", 1), OTHER: Endpoint("::1", "admin", 2)}
-    return static_cluster(tmp_path / "a, b's", endpoints, Shape(2, 1))
+    return static_cluster(tmp_path / "a, b's", endpoints, declared(2, 1))
 
 
 def install_ssh(folder: Path, script: str) -> None:

@@ -20,12 +20,12 @@ from provision.cluster.consul.departure import _entries, _remaining_entries, quo
 from provision.cluster.consul.recover import Remains, observe
 from provision.cluster.credentials import consul_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
-from provision.cluster.model.shape import Shape
 from provision.cluster.steps.operation import ConsulOperation
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
 from provision.verify.checks.base import Answer, ClusterView, HttpRequest, HttpResponse, Node
 from provision.verify.checks.consul import autopilot
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 from tests.unit.fake_nodes import FakeNodes
 
@@ -36,7 +36,7 @@ def cluster(tmp_path: Path) -> Cluster:
         f"lab-node-{n}": Endpoint(f"192.0.2.{n}", "root", cluster_address=f"10.0.0.{n}")
         for n in (1, 2, 3, 4)
     }
-    return static_cluster(tmp_path, endpoints, Shape(nodes=4, managers=3))
+    return static_cluster(tmp_path, endpoints, declared(nodes=4, managers=3))
 
 
 def variables(cluster: Cluster) -> dict[str, object]:
@@ -81,7 +81,7 @@ def test_only_outdated_certificates_of_consul_are_replaced(cluster: Cluster) -> 
 
 
 def test_insecure_consul_has_no_certificates(cluster: Cluster) -> None:
-    cluster.shape = dataclasses.replace(cluster.shape, insecure_consul=True)
+    cluster.declaration = dataclasses.replace(cluster.declaration, insecure_consul=True)
     assert not consul_tls.ensure(cluster)
     assert variables(cluster) == {"consul_secure": False}
     assert consul_tls.expiries(cluster) == []

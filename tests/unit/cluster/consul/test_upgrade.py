@@ -12,10 +12,10 @@ import pytest
 from provision.access.view import Node
 from provision.cluster.consul import plans
 from provision.cluster.consul import upgrade as module
-from provision.cluster.model.shape import Shape
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
 from provision.verify.checks.base import ClusterView
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 from tests.unit.fake_nodes import FakeNodes
 
@@ -24,7 +24,7 @@ from tests.unit.fake_nodes import FakeNodes
 def operation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     """Return an operation on three servers, whose versions are in ``running``."""
     endpoints = {f"lab-node-{n}": Endpoint(f"192.0.2.{n}", "root") for n in (1, 2, 3)}
-    cluster = static_cluster(tmp_path, endpoints, Shape(nodes=3, managers=3))
+    cluster = static_cluster(tmp_path, endpoints, declared(nodes=3, managers=3))
     cluster.store.write_file(cluster.store.secrets, "{}")
     running = dict(zip(endpoints, ("1.8.7", "1.21.5", "1.8.7"), strict=True))
     played: list[str] = []

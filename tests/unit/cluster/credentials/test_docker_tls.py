@@ -12,20 +12,21 @@ import pytest
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import certificates, docker_tls
 from provision.cluster.credentials.grants import SPARE_AUTHORITIES
-from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> Cluster:
-    named = Named("web-1", FIRST_NAMED_INDEX, "static", tls_sans=("web.example",))
+    named = DeclaredNode("web-1", FIRST_NAMED_INDEX, "static", tls_sans=("web.example",))
     endpoints = {
         "lab-node-1": Endpoint("10.0.0.1", "root", cluster_address="10.0.0.1"),
         "web-1": Endpoint("127.0.0.1", "vagrant", 2222, cluster_address="10.0.0.9"),
     }
-    return static_cluster(tmp_path, endpoints, Shape(nodes=1, managers=1, named=(named,)))
+    return static_cluster(tmp_path, endpoints, declared(nodes=1, managers=1, named=(named,)))
 
 
 def test_servers_and_clients_accept_each_others_certificates(tmp_path: Path) -> None:

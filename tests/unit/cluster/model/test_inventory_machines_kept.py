@@ -1,6 +1,6 @@
 """The machines of an inventory stay such in shapes, rebuilds and reclaimed clusters."""
 
-from dataclasses import replace
+from dataclasses import asdict, replace
 from types import SimpleNamespace as Fake
 
 from provision.cluster.commands.sharing import reclaim
@@ -11,6 +11,7 @@ from provision.cluster.project.project_file import ProjectFile
 from provision.data import drill_cluster
 from provision.data.saved_cluster import request_for
 from provision.machines.store import ClusterStore
+from tests.declarations import declared
 
 DB = DeclaredNode("db1", 101, role="manager", inventory="/production", is_inventory_machine=True)
 WEB = replace(DB, name="Web_1", index=102, role="worker", memory=768, host_name="web-1")
@@ -20,7 +21,11 @@ DECLARATION = Declaration((DB, WEB), NodeDefaults(cpus=1), "10.9.8.0/24")
 def test_a_shape_lists_them_as_named_machines():
     shape = Shape.of(DECLARATION)
     assert shape.nodes == 0
-    assert shape.declaration("lab") == DECLARATION
+    assert [(node.name, node.is_inventory_machine) for node in shape.named] == [
+        ("db1", True),
+        ("Web_1", True),
+    ]
+    assert declared(**asdict(shape) | {"named": shape.named}) == DECLARATION
 
 
 def test_a_rebuild_keeps_their_names_sizes_subnet_and_limit():

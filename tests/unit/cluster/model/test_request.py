@@ -247,3 +247,19 @@ def test_any_history_keeps_the_machines_of_remaining_nodes(steps: list[Any]) -> 
         stored = json.loads(json.dumps(present.for_state()))
         assert Declaration.load(stored) == present
         assert Declaration.load(to_declaration(to_shape(stored), "lab")) == present
+
+
+def test_a_removed_number_is_used_again() -> None:
+    present = apply(ClusterRequest(nodes=4), "lab").without("lab-node-2")
+    assert [node.index for node in present.managers] == [1, 3]
+    assert [spec.name for spec in present.specs()] == ["lab-node-1", "lab-node-3", "lab-node-4"]
+    grown = apply(ClusterRequest(nodes=4), "lab", present)
+    assert [node.index for node in grown.nodes] == [1, 2, 3, 4]
+
+
+def test_any_node_can_be_a_manager() -> None:
+    first = apply(ClusterRequest(nodes=5), "lab")
+    changed = first.with_role("lab-node-5", "manager").with_role("lab-node-1", "worker")
+    assert [node.index for node in changed.managers] == [2, 3, 5]
+    assert apply(ClusterRequest(), "lab", changed) == changed
+    assert changed.with_role("lab-node-1", "manager").with_role("lab-node-5", "worker") == first

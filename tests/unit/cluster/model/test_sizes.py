@@ -10,7 +10,7 @@ import pytest
 
 from provision.cli import up
 from provision.cli.machine.create import create
-from provision.cluster.model.shape import Shape
+from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.project.project_file import FILE, SCHEMA, read_project_file
 from provision.errors import DataError, UsageError
 
@@ -77,7 +77,8 @@ def test_the_error_for_another_size_gives_an_example(
 )
 def test_names_and_urls_of_images_reach_the_driver_unchanged(tmp_path: Path, image: str) -> None:
     (tmp_path / FILE).write_text(f"image: {image}")
-    assert Shape.declare(read_project_file(tmp_path).shape).specs("lab")[0].image == image
+    request = ClusterRequest(**read_project_file(tmp_path).shape)
+    assert apply(request, "lab").specs()[0].image == image
 
 
 @pytest.mark.parametrize("path", ["debian.box", "images/debian.qcow2", "./disk"])
@@ -85,11 +86,11 @@ def test_the_path_of_an_image_is_absolute_and_may_move_with_its_project(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, path: str
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    shape = Shape.declare({"image": path + CHECKSUM})
-    assert shape.image == f"{tmp_path / path}{CHECKSUM}"
+    present = apply(ClusterRequest(image=path + CHECKSUM), "lab")
+    assert present.defaults.image == f"{tmp_path / path}{CHECKSUM}"
     monkeypatch.chdir(tmp_path.parent)
-    assert Shape.declare({"nodes": 4}, shape).image == shape.image
-    moved = Shape.declare({"image": path + CHECKSUM}, shape)
-    assert moved.image == f"{tmp_path.parent / path}{CHECKSUM}"
+    assert apply(ClusterRequest(nodes=4), "lab", present).defaults.image == present.defaults.image
+    moved = apply(ClusterRequest(image=path + CHECKSUM), "lab", present)
+    assert moved.defaults.image == f"{tmp_path.parent / path}{CHECKSUM}"
     with pytest.raises(UsageError, match="cannot be changed"):
-        Shape.declare({"image": "other.box"}, shape)
+        apply(ClusterRequest(image="other.box"), "lab", present)

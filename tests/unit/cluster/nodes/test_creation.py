@@ -7,7 +7,6 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
-from provision.old_names.nodes import remove
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap.command import bootstrap
@@ -15,8 +14,10 @@ from provision.cluster.commands.machine import lifecycle
 from provision.cluster.commands.up.steps import CreateMachines, Machines
 from provision.cluster.connections.each_machine import on_each_machine
 from provision.cluster.connections.machine_lookup import all_machines, find
-from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.cluster.nodes.creation import prepare
+from provision.cluster.nodes.membership import observe_membership
+from provision.cluster.nodes.planning import MembershipRequest, plan_membership
 from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import (
@@ -30,6 +31,7 @@ from provision.machines.driver import (
 from provision.machines.filelock import file_lock
 from provision.machines.static import StaticDriver
 from provision.transport.pool import SessionPool
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 REFUSAL = UsageError("subnet 10.0.0.0/33 is not an IPv4 network")
@@ -59,7 +61,7 @@ class FailingDriver(StaticDriver):
 
 def prepare_and_expect_error(cluster: Cluster) -> None:
     with cluster.store.lock(), pytest.raises(ProvisionError):
-        prepare(cluster, cluster.shape.specs(cluster.name), lambda machine, line: None)
+        prepare(cluster, cluster.declaration.specs(), lambda machine, line: None)
 
 
 @pytest.mark.parametrize("error", [REFUSAL, FAILURE])
@@ -69,11 +71,9 @@ def test_a_refused_option_leaves_an_existing_cluster_as_it_was(
     cluster = static_cluster(tmp_path, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)})
     files = [cluster.store.state_file, cluster.store.inventory, cluster.store.ssh_config]
     before = [path.read_text() for path in files]
-    shape = Shape(nodes=3, managers=3, image="nope:1", subnet="10.0.0.0/33")
+    declaration = declared(nodes=3, managers=3, image="nope:1", subnet="10.0.0.0/33")
     prepare_and_expect_error(
-        dataclasses.replace(
-            cluster, declaration=shape.declaration("lab"), driver=FailingDriver(error)
-        )
+        dataclasses.replace(cluster, declaration=declaration, driver=FailingDriver(error))
     )
     assert [path.read_text() for path in files] == before
 
@@ -128,12 +128,12 @@ class MachinesInStates(StaticDriver):
 
 
 def test_up_distinguishes_new_machines_from_started_ones(tmp_path: Path) -> None:
-    server = Named("web", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.1"})
-    shape = Shape(nodes=3, named=(server,))
+    server = DeclaredNode("web", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.1"})
+    declaration = declared(nodes=3, named=(server,))
     states = {"lab-node-1": MachineState.RUNNING, "lab-node-2": MachineState.STOPPED}
-    cluster = static_cluster(tmp_path, {}, shape)
+    cluster = static_cluster(tmp_path, {}, declaration)
     cluster.driver = MachinesInStates(states)
-    operation, machines = Operation(cluster, SessionPool(), print), Machines(shape.specs("lab"))
+    operation, machines = Operation(cluster, SessionPool(), print), Machines(declaration.specs())
     with cluster.store.lock():
         result = CreateMachines(machines, ["lab-node-3", "web"], ["lab-node-2"]).run(operation)
     assert list(machines.outcomes.values()) == ["running", "started", "created", "adopted"]
@@ -143,7 +143,7 @@ def test_up_distinguishes_new_machines_from_started_ones(tmp_path: Path) -> None
 def cluster_of(workspace: Path, size: int) -> Cluster:
     """Save a cluster of nodes that refuse connections."""
     endpoints = {f"lab-node-{n}": Endpoint("127.0.0.1", "root", 1) for n in range(1, size + 1)}
-    return static_cluster(workspace, endpoints, Shape(nodes=size, managers=1))
+    return static_cluster(workspace, endpoints, declared(nodes=size, managers=1))
 
 
 def run_operation(workspace: Path) -> None:
@@ -184,12 +184,13 @@ def test_no_node_is_removed_from_a_stopped_cluster(tmp_path: Path) -> None:
     cluster_of(tmp_path, 3)
     with Operation.open(tmp_path, "lab", progress=print) as operation:
         operation.cluster.driver = MachinesInStates({"lab-node-1": MachineState.STOPPED})
+        request = MembershipRequest(removed=["lab-node-1"])
         with pytest.raises(MachineError, match="no manager answers"):
-            remove(operation, operation.cluster.node("1"))
+            plan_membership(observe_membership(operation, request), request)
 
 
 def test_machines_are_listed_by_number_in_whichever_order_they_booted(tmp_path: Path) -> None:
     cluster = cluster_of(tmp_path, 10)
     names = list(cluster.endpoints)
-    static_cluster(tmp_path, dict(reversed(cluster.endpoints.items())), cluster.shape)
+    static_cluster(tmp_path, dict(reversed(cluster.endpoints.items())), cluster.declaration)
     assert [machine.name for machine in all_machines(tmp_path)] == names

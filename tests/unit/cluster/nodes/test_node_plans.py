@@ -7,7 +7,6 @@ from hypothesis import strategies as st
 from provision.access.swarm import Member
 from provision.cluster.commands.replace import SaveData
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.model.shape import Shape
 from provision.cluster.nodes import planning, steps
 from provision.cluster.nodes.data.selection import Selection
 from provision.cluster.nodes.machine_steps import Destroy
@@ -15,6 +14,7 @@ from provision.cluster.nodes.planning import MembershipRequest
 from provision.cluster.nodes.snapshot import ClusterState, NodesSnapshot
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
 from provision.errors import UsageError
+from tests.declarations import declared
 
 pytestmark = pytest.mark.scaled
 
@@ -29,7 +29,7 @@ def some(names, **sizes):
 def snapshots(draw):
     """Return a cluster in which the swarm and Consul have a quorum, and maybe other failures."""
     size = draw(st.integers(2, 7))
-    declaration = Shape(size, 1).declaration("lab")
+    declaration = declared(size, 1)
     names = declaration.names
     managers = names[: draw(st.integers(1, size))]
     failed = draw(some(managers[1:], max_size=(len(managers) - 1) // 2))

@@ -10,13 +10,13 @@ from provision.cli.context import settings
 from provision.cli.shape_options import request_from
 from provision.cli.up import command as up
 from provision.cluster.cluster import Cluster, requested_declaration
-from provision.cluster.model.shape import Shape
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import FILE, ProjectFile, read_project_file
 from provision.cluster.steps import playbooks
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from provision.runner.events import Event, HostFinished
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 PLAY = "- {hosts: all, gather_facts: false, connection: local, roles: [show]}"
@@ -31,9 +31,10 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("PROVISION_CLUSTER", raising=False)
 
 
-def create(shape: Shape) -> Cluster:
-    machines = {spec.name: Endpoint("192.0.2.1", "root") for spec in shape.specs("swarm")}
-    return static_cluster(Path.cwd(), machines, shape, name="swarm")
+def create(nodes: int, managers: int = 3) -> Cluster:
+    declaration = declared(nodes, managers, cluster="swarm")
+    machines = {spec.name: Endpoint("192.0.2.1", "root") for spec in declaration.specs()}
+    return static_cluster(Path.cwd(), machines, declaration, name="swarm")
 
 
 def test_an_option_wins_over_the_file_the_remembered_value_and_the_default() -> None:
@@ -45,7 +46,7 @@ def test_an_option_wins_over_the_file_the_remembered_value_and_the_default() -> 
         return len(requested_declaration(store, store.read(), request).nodes)
 
     assert nodes() == 3
-    create(Shape(nodes=4))
+    create(nodes=4)
     assert nodes() == 4
     Path(FILE).write_text("nodes: 5")
     assert nodes() == 5
@@ -58,7 +59,7 @@ def test_an_option_wins_over_the_file_the_remembered_value_and_the_default() -> 
 def test_no_autolock_wins_over_the_variable_in_the_file_and_the_remembered_one(
     is_in_folder: bool,
 ) -> None:
-    cluster = create(Shape(nodes=1, managers=1))
+    cluster = create(nodes=1, managers=1)
     ProjectFile(variables={"swarm_autolock": True}).store_variables(cluster.store)
     if is_in_folder:
         Path(FILE).write_text("variables: {swarm_autolock: true}")
@@ -93,7 +94,7 @@ def test_extra_variables_win_over_the_file_remembered_values_own_files_and_defau
         Path(name).parent.mkdir(parents=True, exist_ok=True)
         Path(name).write_text(text)
     monkeypatch.setattr(playbooks, "resource", lambda _, name: tmp_path / name)
-    cluster = create(Shape(nodes=1, managers=1))
+    cluster = create(nodes=1, managers=1)
 
     def value(**extra: str) -> Any:
         events: list[Event] = []

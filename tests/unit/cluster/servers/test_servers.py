@@ -11,18 +11,20 @@ import pytest
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.machine.create import MachineOptions, create
 from provision.cluster.commands.plan import plan
+from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.model.shape import Named, Shape
 from provision.cluster.servers import read_servers, require_free
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineSpec
+from provision.machines.migrations.state import add_destination
 from provision.machines.server_options import find_server
-from provision.machines.state import add_destination, load_endpoint
+from provision.machines.state import load_endpoint
 from provision.machines.store import ClusterStore
 from provision.runner.connections import resolver
 from provision.runner.options import RunOptions
 from provision.transport import openssh
 from provision.transport.target import Target
+from tests.declarations import declared
 from tests.ssh_home import SshHome, ssh_home
 from tests.stored.recordings import CLUSTER, RELEASES, unpack
 from tests.unit.cluster.static_cluster import static_cluster
@@ -30,9 +32,9 @@ from tests.unit.cluster.static_cluster import static_cluster
 
 def test_a_server_of_another_cluster_is_refused(tmp_path: Path) -> None:
     """The server's Engine would get certificates that the other cluster does not accept."""
-    server = Named("srv1", 1001, "static", options={"address": "192.0.2.11", "port": "22"})
-    other = Named("srv2", 1001, "static", options={"address": "192.0.2.12"})
-    static_cluster(tmp_path, {}, Shape(nodes=0, managers=1, named=[server]), name="first")
+    server = DeclaredNode("srv1", 1001, "static", options={"address": "192.0.2.11", "port": "22"})
+    other = DeclaredNode("srv2", 1001, "static", options={"address": "192.0.2.12"})
+    static_cluster(tmp_path, {}, declared(nodes=0, managers=1, named=[server]), name="first")
     require_free(ClusterStore(tmp_path, "first"), [server])
     require_free(ClusterStore(tmp_path, "second"), [other])
     with pytest.raises(UsageError, match="srv1 belongs to cluster 'first'"):
@@ -41,8 +43,10 @@ def test_a_server_of_another_cluster_is_refused(tmp_path: Path) -> None:
 
 def test_machine_create_refuses_a_server_of_another_cluster(tmp_path: Path) -> None:
     options = {"address": "192.0.2.11"}
-    shape = Shape(nodes=0, managers=1, named=[Named("srv1", 101, "static", options=options)])
-    static_cluster(tmp_path, {}, shape, name="first")
+    declaration = declared(
+        nodes=0, managers=1, named=[DeclaredNode("srv1", 101, "static", options=options)]
+    )
+    static_cluster(tmp_path, {}, declaration, name="first")
     with pytest.raises(UsageError, match="belongs to cluster 'first'"):
         create(
             tmp_path, "machines", MachineOptions("web", "static", options=options), progress=print
@@ -58,10 +62,10 @@ def home(tmp_path: Path) -> Iterator[SshHome]:
 def adopted(folder: Path, name: str = "lab", **options: str) -> Cluster:
     """Return a cluster with the server ``db``. Its key is given, so that nothing connects."""
     options |= {"host-key": "ssh-ed25519 AAAA", "cluster-address": "127.0.0.1"}
-    server = Named("db", 101, "static", options=options)
+    server = DeclaredNode("db", 101, "static", options=options)
     endpoint = find_server(MachineSpec("db", 101, options=options), None, print).endpoint
-    shape = Shape(nodes=0, managers=1, named=[server])
-    return static_cluster(folder, {"db": endpoint}, shape, name=name)
+    declaration = declared(nodes=0, managers=1, named=[server])
+    return static_cluster(folder, {"db": endpoint}, declaration, name=name)
 
 
 def runners_target(cluster: Cluster, name: str) -> Target:
@@ -77,9 +81,9 @@ def test_one_address_behind_two_jump_hosts_is_two_servers(home: SshHome, tmp_pat
     )
     adopted(tmp_path, "first", address="a")
     second = ClusterStore(tmp_path, "second")
-    require_free(second, [Named("web", 101, "static", options={"address": "b"})])
+    require_free(second, [DeclaredNode("web", 101, "static", options={"address": "b"})])
     with pytest.raises(UsageError, match="db belongs to cluster 'first'"):
-        require_free(second, [Named("web", 101, "static", options={"address": "c"})])
+        require_free(second, [DeclaredNode("web", 101, "static", options={"address": "c"})])
 
 
 @pytest.mark.parametrize(

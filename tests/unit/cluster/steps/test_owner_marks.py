@@ -11,7 +11,7 @@ import provision
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.sharing.consul_secrets import Agent
 from provision.cluster.credentials import certificates, docker_tls
-from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.cluster.nodes.former_servers import Departure
 from provision.cluster.steps.ownership import new_mark
 from provision.cluster.survey import owner
@@ -20,14 +20,15 @@ from provision.cluster.survey.owner import FOUND, OWN, Mark
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from provision.transport.pool import SessionPool
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> Cluster:
-    server = Named("web", FIRST_NAMED_INDEX, "static", options={"address": "127.0.0.1"})
-    shape = Shape(nodes=0, managers=1, named=(server,))
-    cluster = static_cluster(tmp_path, {"web": Endpoint("127.0.0.1", "root", 1)}, shape)
+    server = DeclaredNode("web", FIRST_NAMED_INDEX, "static", options={"address": "127.0.0.1"})
+    declaration = declared(nodes=0, managers=1, named=(server,))
+    cluster = static_cluster(tmp_path, {"web": Endpoint("127.0.0.1", "root", 1)}, declaration)
     docker_tls.ensure(cluster)
     return cluster
 

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.model.shape import Shape
 from provision.cluster.survey import consul
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 NAMES = [f"lab-node-{number}" for number in (1, 2, 3)]
@@ -29,7 +29,7 @@ EMPTY = {"origin": "none"}
 @pytest.fixture
 def cluster(tmp_path: Path) -> Cluster:
     endpoints = {name: Endpoint("192.0.2.1", "root") for name in NAMES}
-    return static_cluster(tmp_path, endpoints, Shape(nodes=3, managers=3))
+    return static_cluster(tmp_path, endpoints, declared(nodes=3, managers=3))
 
 
 def survey(*answers: dict[str, Any]) -> Survey:

@@ -12,7 +12,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands import bake
 from provision.cluster.commands.machine import create
 from provision.cluster.commands.up import steps
-from provision.cluster.model.shape import Named, Shape
+from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.project.project_file import variables_file
 from provision.cluster.survey import versions
 from provision.errors import DataError, UsageError
@@ -20,6 +20,7 @@ from provision.machines.driver import Endpoint, MachineSpec
 from provision.resources import resource
 from provision.transport.session import Sessions
 from provision.verify.checks.base import UNREACHABLE, Answer, ClusterView
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 from tests.unit.fake_nodes import FakeNodes
 
@@ -67,7 +68,7 @@ class Lab(FakeNodes):
 @pytest.fixture
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     endpoints = {f"lab-node-{n}": Endpoint(f"192.0.2.{n}", "root") for n in (1, 2, 3)}
-    lab = Lab(static_cluster(tmp_path, endpoints, Shape(nodes=3, managers=3)))
+    lab = Lab(static_cluster(tmp_path, endpoints, declared(nodes=3, managers=3)))
     monkeypatch.setattr(Cluster, "view", lambda cluster, sessions: ClusterView(cluster.nodes, lab))
     return lab
 
@@ -109,7 +110,7 @@ def test_a_fallback_is_reported_until_it_is_replaced_or_accepted(lab: Lab) -> No
 
 def test_a_cluster_without_consul_gets_no_warning_about_it(lab: Lab) -> None:
     _, docker = lab.up(FALLBACK, FALLBACK, FALLBACK)
-    lab.cluster.shape = dataclasses.replace(lab.cluster.shape, has_consul=False)
+    lab.cluster.declaration = dataclasses.replace(lab.cluster.declaration, has_consul=False)
     assert lab.up(consul_version="2.0.4") == [docker]
 
 
@@ -157,14 +158,12 @@ def test_the_mirror_of_one_command_is_remembered(lab: Lab) -> None:
     assert lab.variables["consul_remembered"]["release_url"] == "https://mirror.example/consul"
 
 
-def test_the_old_spelling_of_a_mirror_is_remembered_and_reported(
-    lab: Lab, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("provision.deprecation._reported", set())
-    lab.up(*[release("1.21.5")] * 3, consul_source="mirror", consul_mirror_url="https://m")
+def test_the_stored_source_mirror_is_remembered_as_a_release(lab: Lab) -> None:
+    stored = "{consul_source: mirror, consul_mirror_url: 'https://m'}"
+    lab.cluster.store.write_file(variables_file(lab.cluster.store), stored)
+    lab.up(*[release("1.21.5")] * 3)
     assert lab.variables["consul_remembered"]["release_url"] == "https://m"
-    warnings = capsys.readouterr().err
-    assert "use `consul_source: release`" in warnings and "use `consul_release_url`" in warnings
+    assert lab.variables["consul_remembered"]["source"] == "release"
 
 
 def test_a_stored_declaration_does_not_block_a_repair(lab: Lab) -> None:
@@ -226,7 +225,7 @@ def test_any_newer_version_replaces_a_consul_that_never_ran(lab: Lab, source: st
 
 def test_no_image_is_baked_while_the_clusters_consul_is_unknown(lab: Lab) -> None:
     lab.up(*["docker=Docker version 28.5.2\ndocker-ce=installed"] * 3)
-    lab.cluster.shape = dataclasses.replace(lab.cluster.shape, named=(Named("m", 101, "docker"),))
+    lab.cluster.declaration = lab.cluster.declaration.with_node(DeclaredNode("m", 101, "docker"))
     specs = [MachineSpec("m", 101)]
     assert bake.with_baked_images(lab.cluster, specs, {}, progress=print) == specs
 

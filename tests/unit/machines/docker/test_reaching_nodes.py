@@ -15,6 +15,7 @@ from provision.machines.docker import node, publishing
 from provision.machines.docker.engine import DEFAULT_SOCKET, NODE_CONTEXT, Engine
 from provision.machines.driver import Endpoint, MachineSpec
 from provision.machines.state import ClusterState, MachineRecord
+from tests.declarations import declared
 
 ENDPOINTS = [
     (Endpoint("10.0.0.1", "root"), ("10.0.0.1", 2376)),
@@ -36,7 +37,8 @@ def test_an_endpoint_returns_the_reachable_address_of_a_port(
 def test_published_ports_are_in_the_state_file() -> None:
     endpoint = Endpoint("127.0.0.1", "root", 20_001, published={22: 20_001, 2376: 20_002})
     record = MachineRecord(MachineSpec("n1", 1), endpoint)
-    loaded_state = state.load(state.dump(ClusterState("lab", "docker", machines={"n1": record})))
+    written = ClusterState("lab", "docker", {}, None, declared().for_state(), {"n1": record})
+    loaded_state = state.load(state.dump(written))
     assert loaded_state.machines["n1"].endpoint == endpoint
 
 

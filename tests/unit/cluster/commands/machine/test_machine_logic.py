@@ -13,9 +13,11 @@ from provision.cluster.commands.machine import shell_env, transfer
 from provision.cluster.commands.machine.create import MachineOptions, _cluster_with
 from provision.cluster.commands.machine.engine_options import engine_variables
 from provision.cluster.commands.machine.view import STATES, aligned, render
-from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
+from provision.cluster.model.request import ClusterRequest, apply
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 
@@ -159,27 +161,31 @@ def test_up_refuses_what_is_neither_a_server_nor_an_inventory(text: str) -> None
 def test_servers_of_a_yaml_inventory_can_be_saved(tmp_path: Path) -> None:
     file = tmp_path / "hosts.yml"
     file.write_text("all: {hosts: {web-1: {ansible_host: 10.0.0.1}}}\n")
-    shape = Shape.declare({"named": servers.read_servers([str(file)])})
+    declaration = apply(ClusterRequest(named=servers.read_servers([str(file)])), "lab")
     endpoint = Endpoint(address="10.0.0.1", user="root", port=22)
-    cluster = static_cluster(tmp_path, {"web-1": endpoint}, shape)
+    cluster = static_cluster(tmp_path, {"web-1": endpoint}, declaration)
     assert "web-1" in cluster.store.inventory.read_text()
 
 
 def test_named_machines_come_after_counted_ones_and_share_roles() -> None:
-    named = (Named("b", FIRST_NAMED_INDEX, "docker"), Named("a", FIRST_NAMED_INDEX + 1, "static"))
-    shape = Shape.declare({"named": named})
-    assert (shape.nodes, shape.managers, shape.total) == (0, 1, 2)
-    specs = shape.specs("lab")
-    assert [spec.name for spec in specs] == ["b", "a"]
-    assert [shape.node(spec, "x").swarm for spec in specs] == ["manager", "worker"]
-    larger_shape = Shape.declare({"named": (Named("c", FIRST_NAMED_INDEX, "static"),)}, shape)
-    assert [(entry.name, entry.index - FIRST_NAMED_INDEX) for entry in larger_shape.named] == [
+    named = (
+        DeclaredNode("b", FIRST_NAMED_INDEX, "docker"),
+        DeclaredNode("a", FIRST_NAMED_INDEX + 1, "static"),
+    )
+    declaration = apply(ClusterRequest(named=named), "lab")
+    assert declaration.numbered == []
+    assert [spec.name for spec in declaration.specs()] == ["b", "a"]
+    assert [declaration.resolve(node).swarm for node in declaration.nodes] == ["manager", "worker"]
+    larger = apply(
+        ClusterRequest(named=[DeclaredNode("c", FIRST_NAMED_INDEX, "static")]), "lab", declaration
+    )
+    assert [(entry.name, entry.index - FIRST_NAMED_INDEX) for entry in larger.nodes] == [
         ("b", 0),
         ("a", 1),
         ("c", 2),
     ]
     with pytest.raises(UsageError, match="cannot have 101 other nodes"):
-        Shape(nodes=FIRST_NAMED_INDEX, named=named)
+        declared(nodes=FIRST_NAMED_INDEX, named=named)
 
 
 def test_states_have_the_names_of_docker_machine() -> None:
@@ -188,7 +194,8 @@ def test_states_have_the_names_of_docker_machine() -> None:
 
 def test_a_new_machine_does_not_take_the_role_of_a_manager(tmp_path: Path) -> None:
     """The new machine gets index 101, which a removed manager had."""
-    shape = Shape(nodes=0, managers=1, named=(Named("old", 102, "static"),))
-    cluster = static_cluster(tmp_path, {"old": Endpoint("192.0.2.1", "root")}, shape)
+    declaration = declared(nodes=0, managers=1, named=(DeclaredNode("old", 102, "static"),))
+    cluster = static_cluster(tmp_path, {"old": Endpoint("192.0.2.1", "root")}, declaration)
     machine = MachineOptions("new", "static", options={"address": "192.0.2.2"})
-    assert _cluster_with(cluster.store, machine, print).shape.manager_indexes == (102,)
+    managers = _cluster_with(cluster.store, machine, print).declaration.managers
+    assert [node.index for node in managers] == [102]

@@ -7,9 +7,10 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 HOST_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGtO1VdOawGI+sHXudO5SKpsbKVSLNq+4JW1D5odKHaS"
@@ -23,7 +24,7 @@ def make_cluster() -> Make:
 
     def make(workspace: Path) -> Cluster:
         store = ClusterStore(workspace, "lab")
-        named = Named(
+        named = DeclaredNode(
             "web-1", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.9", "key": "/k"}
         )
         endpoints = {
@@ -37,8 +38,8 @@ def make_cluster() -> Make:
             for n in (1, 2, 3)
         }
         endpoints["web-1"] = Endpoint("192.0.2.9", "admin", 2222, Path("/k"), "192.0.2.9")
-        shape = Shape(nodes=3, managers=3, named=(named,))
-        cluster = static_cluster(workspace, endpoints, shape, subnet="10.0.0.0/24")
+        declaration = declared(nodes=3, managers=3, named=(named,))
+        cluster = static_cluster(workspace, endpoints, declaration, subnet="10.0.0.0/24")
         store.ensure_keypair()
         docker_tls.ensure(cluster)
         consul_tls.ensure(cluster)

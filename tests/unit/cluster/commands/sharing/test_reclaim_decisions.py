@@ -5,11 +5,11 @@ from types import SimpleNamespace as Fake
 import pytest
 
 from provision.cluster.commands.sharing.reclaim import _as_running, _own_marks
-from provision.cluster.model.shape import Shape
 from provision.cluster.survey import owner
 from provision.errors import UsageError
+from tests.declarations import declared
 
-DECLARATION = Shape(nodes=3, managers=1).declaration("lab")
+DECLARATION = declared(nodes=3, managers=1)
 CLUSTER = Fake(name="lab", declaration=DECLARATION, project=Fake(shape={}))
 ONE, TWO, THREE = DECLARATION.names
 SWARM = {

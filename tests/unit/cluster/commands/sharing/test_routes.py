@@ -11,10 +11,14 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands.sharing import sealed
 from provision.cluster.commands.sharing.exporting import export
 from provision.cluster.commands.sharing.importing import Imported, import_cluster
-from provision.cluster.model.declaration import CONNECTION_VARIABLES
-from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.declaration import (
+    CONNECTION_VARIABLES,
+    FIRST_NAMED_INDEX,
+    DeclaredNode,
+)
 from provision.machines.destination import Destination
 from provision.machines.ssh_login import UserSsh
+from tests.declarations import declared
 from tests.ssh_home import SshHome, ssh_home
 from tests.unit.cluster.commands.sharing.conftest import HOST_KEY
 from tests.unit.cluster.static_cluster import static_cluster
@@ -49,8 +53,10 @@ def exported(folder: Path, *arguments: str) -> str:
         endpoint = UserSsh("db", Destination("web"), arguments).endpoint()
         endpoint = dataclasses.replace(endpoint, cluster_address="127.0.0.2", host_keys=(HOST_KEY,))
         options = {"address": "web", "ssh-arguments": " ".join(arguments)}
-        named = [Named("db", FIRST_NAMED_INDEX, "static", options=options)]
-        cluster = static_cluster(folder, {"db": endpoint}, Shape(nodes=0, managers=1, named=named))
+        named = [DeclaredNode("db", FIRST_NAMED_INDEX, "static", options=options)]
+        cluster = static_cluster(
+            folder, {"db": endpoint}, declared(nodes=0, managers=1, named=named)
+        )
         cluster.store.ensure_keypair()
         return export(folder, "lab", PASSPHRASE).text
 

@@ -6,22 +6,22 @@ import pytest
 from provision.cli.app import run
 from provision.cluster.commands import plan as planning
 from provision.cluster.commands.up.changes import compare
+from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.model.request import ClusterRequest, apply
-from provision.cluster.model.shape import Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint, MachineState
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 
 def changes(
-    before: Shape | None, settings: dict[str, Any], missing: tuple[int, ...] = ()
+    before: Declaration | None, settings: dict[str, Any], missing: tuple[int, ...] = ()
 ) -> list[str]:
     """Return the changes that `up` with these settings would make, such as ``create 1``."""
-    old = before.declaration("lab") if before else None
-    numbers = before.counted if before else ()
+    numbers = [node.index for node in before.nodes] if before else []
     states = {f"lab-node-{n}": MachineState.RUNNING for n in numbers if n not in missing}
-    plan = compare(old, apply(ClusterRequest(**settings), "lab", old), states)
+    plan = compare(before, apply(ClusterRequest(**settings), "lab", before), states)
     return [f"{change.verb} {change.node[-1]}" for change in plan.changes]
 
 
@@ -45,25 +45,27 @@ def test_a_new_cluster_is_created() -> None:
 def test_a_plan_lists_its_changes_in_order(
     before: dict[str, Any], settings: dict[str, Any], expected: list[str]
 ) -> None:
-    assert changes(Shape(**{"managers": 3, **before}), settings) == expected
+    assert changes(declared(**before), settings) == expected
 
 
 def test_a_plan_omits_what_an_interrupted_run_has_done() -> None:
-    shape = Shape(nodes=5, managers=5).with_role(5, "worker")
-    assert changes(shape, {"nodes": 3}) == ["remove 5", "remove 4"]
-    assert changes(shape.without(5), {"nodes": 3}) == ["remove 4"]
-    assert changes(shape.without(5).with_role(4, "worker").without(4), {"nodes": 3}) == []
+    declaration = declared(nodes=5, managers=5).with_role("lab-node-5", "worker")
+    assert changes(declaration, {"nodes": 3}) == ["remove 5", "remove 4"]
+    declaration = declaration.without("lab-node-5")
+    assert changes(declaration, {"nodes": 3}) == ["remove 4"]
+    declaration = declaration.with_role("lab-node-4", "worker").without("lab-node-4")
+    assert changes(declaration, {"nodes": 3}) == []
 
 
 def test_lost_machines_are_created_and_stopped_ones_started() -> None:
-    before = Shape.declare({"nodes": 3})
+    before = declared(nodes=3)
     assert changes(before, {}, missing=(2,)) == ["create 2"]
     states = {
         "lab-node-1": MachineState.RUNNING,
         "lab-node-2": MachineState.STOPPED,
         "lab-node-3": MachineState.RUNNING,
     }
-    plan = compare(before.declaration("lab"), before.declaration("lab"), states)
+    plan = compare(before, before, states)
     assert [change.verb for change in plan.changes] == ["start"]
 
 
@@ -123,10 +125,10 @@ def test_force_never_breaks_a_quorum() -> None:
 def test_a_plan_lists_switches_that_the_inventory_does_not_have_yet(
     settings: dict[str, bool], expected: str | None, tmp_path: Path
 ) -> None:
-    shape = Shape(nodes=1, managers=1, insecure_consul=True)
-    static_cluster(tmp_path, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)}, shape)
+    declaration = declared(nodes=1, managers=1, insecure_consul=True)
+    static_cluster(tmp_path, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)}, declaration)
     # The static driver knows no such machine, so the plan contacts no node.
-    result = planning.plan(tmp_path, "lab", settings)
+    result = planning.plan(tmp_path, "lab", ClusterRequest(**settings))
     updates = [c.details for c in result.changes if c.verb == "update"]
     assert updates == ([expected] if expected else [])
 
@@ -160,7 +162,7 @@ def test_a_plan_hides_values_that_may_be_secret(tmp_path: Path) -> None:
         "consul_gossip_key": "hunter2",
         "own": "hunter2",
     }
-    result = planning.plan(tmp_path, "lab", {}, variables=variables)
+    result = planning.plan(tmp_path, "lab", ClusterRequest(), variables=variables)
     assert result.variables == {
         "docker_log_max_size": (None, "20m"),
         "docker_repository_url": (None, "(hidden)"),

@@ -17,7 +17,6 @@ from provision.cluster.commands.up.without_consul import ConsulAgents
 from provision.cluster.connections import login_choice
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest, apply
-from provision.cluster.model.shape import Shape
 from provision.cluster.nodes import resize
 from provision.cluster.servers import NewServers
 from provision.cluster.survey.model import NodeSurvey, Service, Survey
@@ -25,6 +24,7 @@ from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint, Machine, MachineState
 from provision.machines.server_options import FoundServer
 from provision.transport.pool import SessionPool
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 
 NODE = "lab-node-1"
@@ -47,7 +47,7 @@ class VmDriver:
 
 @pytest.fixture
 def present(tmp_path: Path) -> Cluster:
-    cluster = static_cluster(tmp_path, {NODE: ENDPOINT}, Shape(nodes=1, managers=1, memory=2048))
+    cluster = static_cluster(tmp_path, {NODE: ENDPOINT}, declared(nodes=1, managers=1, memory=2048))
     driver: Any = VmDriver()
     return replace(cluster, driver=driver)
 
@@ -57,10 +57,10 @@ def snapshot_of(present: Cluster, *answers: NodeSurvey, **settings: Any) -> UpSn
     options = ClusterRequest(can_resize=True, **settings)
     cluster = replace(present, declaration=apply(options, "lab", present.declaration))
     choice = DriverChoice("vagrant")
-    declared = DeclaredCluster(UpRequest(options), options, cluster, present, choice)
+    declared_cluster = DeclaredCluster(UpRequest(options), options, cluster, present, choice)
     nodes = {NODE: NodeSurvey(NODE, NODE)} | {answer.name: answer for answer in answers}
     machine = Machine(NODE, 1, MachineState.RUNNING, "vagrant", memory=2048)
-    return UpSnapshot(declared, Survey(nodes), [machine])
+    return UpSnapshot(declared_cluster, Survey(nodes), [machine])
 
 
 def with_server(present: Cluster, host_name: str, **answer: Any) -> UpSnapshot:

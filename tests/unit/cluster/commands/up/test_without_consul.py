@@ -15,14 +15,14 @@ from provision.cluster.commands.up.without_consul import refuse_dependent_settin
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.model.shape import Shape
-from provision.cluster.nodes.former_servers import leaving_commands
+from provision.cluster.nodes.former_servers import leaving_parts
 from provision.cluster.project.project_file import FILE, read_project_file
 from provision.errors import DataError, UsageError
 from provision.machines.driver import Endpoint
 from provision.stacks import examples
 from provision.verify.checks.base import ClusterView
 from tests import forked
+from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
 from tests.unit.fake_nodes import FakeNodes
 
@@ -31,8 +31,8 @@ PASSPHRASE = "correct horse battery"
 
 def make_cluster(workspace: Path, *, has_consul: bool) -> Cluster:
     endpoint = Endpoint("127.0.0.1", "root", port=1, cluster_address="127.0.0.1")
-    shape = Shape(nodes=1, managers=1, has_consul=has_consul)
-    cluster = static_cluster(workspace, {"lab-node-1": endpoint}, shape)
+    declaration = declared(nodes=1, managers=1, has_consul=has_consul)
+    cluster = static_cluster(workspace, {"lab-node-1": endpoint}, declaration)
     docker_tls.ensure(cluster)
     consul_tls.ensure(cluster)
     return cluster
@@ -98,7 +98,8 @@ def test_an_export_keeps_the_declaration(
 def test_down_leaves_another_consul_on_an_existing_server_alone(cluster: Cluster) -> None:
     nodes = FakeNodes({"/v1/agent/members": [{"Name": "lab-node-1"}]})
     view = ClusterView(cluster.nodes, nodes)
-    assert leaving_commands(view, {"lab-node-1"}, lambda node: "/data") == {"lab-node-1": []}
+    formed = {"swarm": ["lab-node-1"], "consul": ["lab-node-1"]}
+    assert leaving_parts(view, {"lab-node-1"}, formed) == {"lab-node-1": []}
 
 
 @pytest.mark.parametrize(
