@@ -133,7 +133,7 @@ def test_down_refuses_while_a_server_with_granted_keys_does_not_answer(form):
     lab.refuse("down --yes", "ann would keep access to these servers")
     lab.refuse("down --yes", "node remove --force lab-node-3")
     assert Grants(lab.store).find("ann")
-    lab.run("node remove --force lab-node-3 --yes --delete-volumes")
+    assert "may accept ann" in lab.run("node remove --force lab-node-3 --yes --delete-volumes")
     lab.run("down --yes")
     assert " ann\n" not in lab[2].read(KEYS)
 
