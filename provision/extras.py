@@ -34,12 +34,6 @@ def install_command(extra: str) -> str:
     return shlex.join([*command, *(["--editable"] if editable else []), requirement])
 
 
-def library_command(package: str) -> str:
-    """Return the command that adds a Python package to provision's own environment."""
-    command = ["pipx", "inject", DISTRIBUTION] if _is_pipx() else _pip_install()
-    return shlex.join([*command, package])
-
-
 def _is_uv_tool() -> bool:
     return Path(sys.prefix, "uv-receipt.toml").exists()
 

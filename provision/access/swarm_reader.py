@@ -274,11 +274,6 @@ class SwarmReader:
         """Return the tasks, including those that have ended."""
         return [SwarmTask(row) for row in self._list("/tasks", filters)]
 
-    def find_task(self, name: str) -> SwarmTask | None:
-        """Return the task with a name or ID, or None if there is none."""
-        row = self._engine.find(f"/tasks/{segment(name)}")
-        return None if row is None else SwarmTask(row)
-
     def _list(
         self, path: str, filters: Filters | None = None, *, status: bool = False
     ) -> list[Row]:

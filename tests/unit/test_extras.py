@@ -53,12 +53,6 @@ def test_uv_keeps_the_extras_that_are_installed(
     assert "[ansible,dask,filters]" in install_command("ansible")
 
 
-def test_pipx_injects_a_library(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    (tmp_path / "pipx_metadata.json").touch()
-    monkeypatch.setattr(sys, "prefix", str(tmp_path))
-    assert extras.library_command("boto3") == "pipx inject provision-cluster boto3"
-
-
 def test_the_command_names_the_python_of_an_inactive_environment(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -123,12 +123,6 @@ def remove_machine(provider: str, cluster: ClusterSpec, name: str) -> None:
                 run_checked([*virsh(), "vol-delete", "--pool", _POOL, f"{volume}.img"], name)
 
 
-def host_only_interfaces() -> dict[str, str]:
-    """Return the addresses of VirtualBox's host-only interfaces."""
-    interfaces = virtualbox.list_objects("hostonlyifs")
-    return {fields["Name"]: fields.get("IPAddress", "") for fields in interfaces}
-
-
 def remove_networks(
     provider: str, cluster: ClusterSpec, before: Sequence[str], host_address: str
 ) -> None:

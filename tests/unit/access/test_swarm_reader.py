@@ -79,10 +79,9 @@ def test_each_method_sends_one_request():
     ]
 
 
-def test_a_missing_service_or_task_is_none():
+def test_a_missing_service_is_none():
     reader = SwarmReader(SimpleNamespace(find=lambda path: None))
     assert reader.find_service("web") is None
-    assert reader.find_task("web.1") is None
 
 
 def test_a_missing_field_fails_only_when_it_is_read():

@@ -78,8 +78,6 @@ def test_errors_of_virtualbox_are_reported(manage: Fakes, tmp_path: Path) -> Non
 
 def test_only_the_clusters_host_only_network_is_removed(manage: Fakes, tmp_path: Path) -> None:
     manage.answer("VBoxManage list hostonlyifs", INTERFACES)
-    interfaces = vagrant_provider.host_only_interfaces()
-    assert interfaces == {"vboxnet0": "192.168.56.1", "vboxnet1": "192.168.57.1"}
     vagrant_provider.remove_networks("virtualbox", cluster(tmp_path), ["vboxnet0"], "192.168.56.1")
     vagrant_provider.remove_networks("virtualbox", cluster(tmp_path), ["vboxnet0"], "192.168.57.1")
     removal_calls = [call for call in manage.calls("VBoxManage") if call[0] == "hostonlyif"]
