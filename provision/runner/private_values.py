@@ -185,6 +185,7 @@ class _Collector:
         content = text.encode(errors="replace")
         self.texts |= {base64.b64encode(content).decode(), quote(content), quote(content, safe="")}
         self.texts.update(_within_base64(content))
+        self.texts.update(filter(is_distinctive, (text.upper(), text.lower())))
         parts = [part for piece in re.split(_TEMPLATE, text) for part in piece.splitlines()]
         if parts != [text]:
             for part in parts:

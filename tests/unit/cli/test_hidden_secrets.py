@@ -269,6 +269,11 @@ def test_a_secret_is_hidden_within_a_longer_base64_text(play, login):
     assert encoded[:2] in output and "********" in output
 
 
+def test_a_secret_is_hidden_in_capitals(play):
+    output = str(play([{"debug": {"msg": "{{ key | upper }}"}}]))
+    assert SECRET.upper() not in output and "********" in output
+
+
 def test_the_context_of_a_later_diff_does_not_show_the_previous_secret(play):
     Path("app.conf").write_text("key=previous-secret\nworkers=2\n")
     Path("other.conf").write_text("workers=2\n")
