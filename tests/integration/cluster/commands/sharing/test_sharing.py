@@ -243,3 +243,4 @@ def test_import_with_take_over_moves_a_cluster(shared: SharedCluster) -> None:
     label: dict[str, Any] = {"label": f"provision.cluster={shared.home.cluster}"}
     assert docker.from_env().containers.list(all=True, filters=label) == []
     assert docker.from_env().containers.get(shared.server).status == "running"
+    shared.home.run("down", "--yes", "--forget")
