@@ -41,6 +41,7 @@ lazy from provision.machines.places import PLATFORMS_FILE
 lazy from provision.machines.store import ClusterStore
 lazy from provision.playbook.model import Play
 lazy from provision.templating import is_template
+lazy from provision.whole_file import replacing
 
 Level = tuple[str, Mapping[str, Any]]
 """A place where variables are set, and the variables."""
@@ -110,6 +111,12 @@ def configured_inventory(
     metavar="FOLDER",
     help="Also read the group_vars and host_vars in this folder. [default: the current folder]",
 )
+@click.option(
+    "--output",
+    type=click.Path(dir_okay=False, resolve_path=True, path_type=Path),
+    metavar="FILE",
+    help="Write to a file that only you can read, with the values of vaults.",
+)
 @common_options
 @click.pass_context
 def inventory(
@@ -119,8 +126,11 @@ def inventory(
     mode: str,
     name: str | None,
     playbook_dir: Path | None = None,
+    output: Path | None = None,
 ) -> None:
     """Show an inventory in the format of `ansible-inventory`."""
+    if output and output.exists() and not output.is_file():
+        raise UsageError(f"{output} is not a regular file", hint="omit --output, or name a file")
     # Scripts take a cluster's list for its nodes, and may give it to ansible-playbook.
     of_job = job_sources(settings(ctx), sources)
     whole = (
@@ -134,13 +144,18 @@ def inventory(
     if not ansible_settings().get("inject_fact_vars", True):  # Ansible then always defines it.
         loaded_inventory.groups["all"].vars.setdefault("ansible_local", {})
     mask = VariableMask()
-    variables_of = partial(mask.of_host, loaded_inventory)
+    variables_of = loaded_inventory.variables if output else partial(mask.of_host, loaded_inventory)
     if name is not None:
-        _print_json(variables_of(_host(loaded_inventory, name)))
+        text = _as_json(variables_of(_host(loaded_inventory, name)))
     elif mode == "graph":
-        click.echo(as_graph(loaded_inventory), nl=False)
+        text = as_graph(loaded_inventory)
     else:
-        _print_json(as_list(loaded_inventory, variables_of))
+        text = _as_json(as_list(loaded_inventory, variables_of))
+    if output:
+        with replacing(output) as temporary:
+            temporary.write_text(text, encoding="utf-8")
+        return
+    click.echo(text, nl=False)
     if mask.has_hidden:  # A script must not take the asterisks for the values.
         click.echo(f"the values of vaults are hidden; {HIDE_SECRETS}=0 shows them", err=True)
 
@@ -155,8 +170,8 @@ def _host(inventory: Inventory, name: str) -> Host:
     return inventory.hosts[name]
 
 
-def _print_json(value: Any) -> None:
-    click.echo(json.dumps(value, indent=4, default=str))
+def _as_json(value: Any) -> str:
+    return json.dumps(value, indent=4, default=str) + "\n"
 
 
 @click.command("explain")

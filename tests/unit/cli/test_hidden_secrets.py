@@ -200,6 +200,20 @@ def test_commands_that_print_variables_hide_those_of_a_vault(capfd, monkeypatch,
     assert SECRET in capfd.readouterr().out
 
 
+def test_only_the_private_file_of_an_inventory_has_the_values_of_a_vault(capfd):
+    Path("ansible.cfg").write_text("[defaults]\nvault_password_file = password\n")
+    Path("group_vars").mkdir()
+    encrypt("group_vars/all.yml", f"key: {SECRET}\n")
+    Path("list.json").touch(0o644)
+    assert run(["inventory", "--list", "-i", "web1,", "--output", "list.json"]) == 0
+    assert capfd.readouterr() == ("", "")
+    assert SECRET in Path("list.json").read_text()
+    assert Path("list.json").stat().st_mode & 0o777 == 0o600
+    os.mkfifo("pipe")
+    assert run(["inventory", "-i", "web1,", "--output", "pipe"]) == 2
+    assert Path("pipe").is_fifo()
+
+
 @pytest.mark.parametrize("prompt", ["vars_prompt", "pause"])
 def test_a_private_answer_is_hidden(play, monkeypatch, prompt):
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
