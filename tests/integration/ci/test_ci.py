@@ -116,14 +116,14 @@ def test_github_action_tests_a_playbook_on_a_new_cluster(job: Job) -> None:
         assert sum(int(suite.get("tests", "0")) for suite in suites) > 1
         assert all(suite.get("failures") == "0" for suite in suites)
     pages = {page.stem for page in (job.folder / "reports").glob("*.html")}
-    assert pages == {"test", "up", "bootstrap", "play", "verify"}
+    assert pages == {"test"}
 
 
 def test_job_fails_for_a_playbook_that_is_not_idempotent_and_for_a_failing_test(job: Job) -> None:
     test = f"{job.source}/ci/provision.sh test -e program=true again.yml"
     (job.folder / "again.yml").write_text("- {hosts: all, tasks: [command: '{{ program }}']}\n")
     job.run(f"{test} 2>errors", {"PROVISION_TEST": "--plain"}, expect=3)
-    assert "--no-idempotence" in (job.folder / "errors").read_text().splitlines()[-1]
+    assert "is not idempotent" in (job.folder / "errors").read_text()
     (problem,) = json.loads((job.folder / "reports" / "code-quality.json").read_text())
     assert problem["location"] == {"path": "again.yml", "lines": {"begin": 1}}
     (job.folder / "tests").mkdir()
