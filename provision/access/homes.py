@@ -271,7 +271,9 @@ Copies = Mapping[str, Mapping[str, Copy]]
 
 def local_only(sources: Iterable[str], copies: Copies) -> list[str]:
     """Return sources without those that a node has on a network or in memory."""
-    remote = {source for own in copies.values() for source, copy in own.items() if copy.is_remote}
+    remote: set[str] = set()
+    for copies_of_node in copies.values():
+        remote.update(source for source, copy in copies_of_node.items() if copy.is_remote)
     return [source for source in sources if source not in remote]
 
 

@@ -58,25 +58,24 @@ def find(common: Settings, scenario: Scenario | None) -> tuple[Server, ...] | No
     if is_complete and not servers:
         return None
     if scenario:
-        servers = _beside(servers, scenario.inventory.host_names)
+        servers = _without_names(servers, scenario.inventory.host_names)
     return tuple(replace(server, absence=_ABSENCE) for server in servers)
 
 
-def _beside(servers: Sequence[Server], names: Collection[str]) -> list[Server]:
+def _without_names(servers: Sequence[Server], names: Collection[str]) -> list[Server]:
     """Return servers without the names that a scenario's platforms take. Their addresses stay."""
     taken = {name.lower() for name in names}
     remaining = []
     for server in servers:
         other_names = tuple(name for name in server.names if name not in taken)
-        ways = [
-            way for way in (server.address, *server.addresses, *other_names) if way not in taken
-        ]
-        if not ways:
+        addresses = (server.address, *server.addresses, *other_names)
+        address = next((text for text in addresses if text not in taken), None)
+        if address is None:
             continue
-        name = ways[0] if server.name.lower() in taken else server.name
+        name = address if server.name.lower() in taken else server.name
         hosts = tuple(host for host in server.hosts if host.lower() not in taken)
         remaining.append(
-            replace(server, name=name, hosts=hosts or (name,), address=ways[0], names=other_names)
+            replace(server, name=name, hosts=hosts or (name,), address=address, names=other_names)
         )
     return remaining
 

@@ -163,7 +163,9 @@ class Release(_MachineStep):
         in_swarm = [node.name for node in nodes if node.is_in_swarm]
         server_access.restore_docker(cluster, sessions, nodes, progress, in_swarm=in_swarm)
         people = ", ".join(grant.name for grant in Grants(cluster.store).all())
-        for name in sorted(survey.silent.keys() & endpoints.keys()) if people else ():
+        if not people:
+            return
+        for name in sorted(survey.silent.keys() & endpoints.keys()):
             warning = (
                 f"the server did not answer, and may accept {people}; if it comes back, delete the "
                 "block 'people granted access by provision' from its authorized_keys, and stop "
