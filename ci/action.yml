@@ -38,7 +38,7 @@ runs:
         PROVISION_UP: ${{ inputs.up }}
     - id: cache
       if: steps.images.outputs.key
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@v6
       with:
         key: ${{ steps.images.outputs.key }}
         path: ${{ runner.temp }}/provision-images.tar
@@ -61,7 +61,7 @@ runs:
       shell: sh
       run: '"$GITHUB_ACTION_PATH/images.sh" save "$RUNNER_TEMP/provision-images.tar"'
     - if: steps.images.outputs.key && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@v6
       with:
         key: ${{ steps.images.outputs.key }}
         path: ${{ runner.temp }}/provision-images.tar
@@ -71,7 +71,7 @@ runs:
       env:
         PROVISION_JOB: ${{ github.job }}-${{ strategy.job-index }}
     - if: always()
-      uses: actions/upload-artifact@v6
+      uses: actions/upload-artifact@v7
       with:
         # Workflows without `rehearse` may download the artifact by a name that lacks the job's.
         name: >-

@@ -5,7 +5,7 @@ jobs:
   cluster:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: example/provision/ci@v0.9.0
         with:
           play: site.yml
