@@ -7,7 +7,7 @@ version: "3.8"
 
 services:
   traefik:
-    image: ${TRAEFIK_IMAGE:-traefik:v3.7.15}
+    image: ${TRAEFIK_IMAGE:-traefik:v3.7.23}
     # Unlike arguments, the variables of several files are merged. Traefik ignores them if it gets any argument.
     environment:
       TRAEFIK_ENTRYPOINTS_WEB_ADDRESS: ":${TRAEFIK_PORT:-80}"

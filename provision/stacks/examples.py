@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from provision import pins
 from provision.access.swarm import name_of_host
 from provision.access.swarm_reader import SwarmReader
 from provision.agent.docker.networks import swarm_networks
@@ -188,10 +189,13 @@ def _traefik_image(cluster: Cluster, running: Row | None) -> str:
         return OFFICIAL_TRAEFIK
     if kept == BUILT_TRAEFIK:
         return kept
+    build = "a third party's build from PyPI"
+    if pins.TRAEFIK_WHEEL.version != pins.TRAEFIK.version:
+        build += f", which lacks the fixes after {pins.TRAEFIK_WHEEL.version}"
     raise UsageError(
         f"the nodes cannot get {OFFICIAL_TRAEFIK}: {reason}",
         hint=f"send it with `provision image push {OFFICIAL_TRAEFIK}`, or set "
-        f"TRAEFIK_IMAGE={BUILT_TRAEFIK} to trust a third party's build from PyPI",
+        f"TRAEFIK_IMAGE={BUILT_TRAEFIK} to trust {build}",
     )
 
 
