@@ -43,7 +43,7 @@ def outcome(folder: Path, role: str, status: int, **variables: Any) -> str:
         "docker_origin": {"stdout": "", "stdout_lines": []},
     }
     show = {"debug": {"msg": f"{{{{ {role}_chosen_source }}}}"}}
-    variables |= {"ansible_facts": {"distribution": "Debian"}}
+    variables.setdefault("ansible_facts", {"distribution": "Debian"})
     tasks = [{"set_fact": node}, *tasks_of(role), show]
     return str(run_in_role(folder, role, tasks, extra_vars=variables).results("a")[-1]["msg"])
 

@@ -53,6 +53,20 @@
     - docker_cluster_fallback | default('') | length > 0
     - docker_source == 'auto' and docker_chosen_source == 'distribution' and not docker_node_source
 
+# The repository may still have packages for this release, so apt would install an old Engine without a word.
+- name: Check that Docker still builds packages for the system
+  ansible.builtin.assert:
+    that: ansible_facts['distribution_release'] | default('') not in docker_dropped_releases
+    fail_msg: >-
+      Docker was not installed on {{ inventory_hostname }}, because Docker no longer builds packages for
+      {{ ansible_facts['distribution'] }} {{ ansible_facts['distribution_release'] | default('') }}. Use a newer system. To
+      accept an Engine without security updates, pass `-e docker_source=docker-ce` for Docker's last packages, or
+      `-e docker_source=distribution` for the distribution's older one.
+    quiet: true
+  when:
+    - docker_source == 'auto' and docker_chosen_source == 'docker-ce'
+    - not docker_node_source and not docker_wanted_version
+
 - name: Show the source of Docker
   ansible.builtin.debug:
     msg: >-

@@ -15,6 +15,9 @@ docker_packages_of_source:
        else ['docker.io'] }}
   docker-ce: [docker-ce, docker-ce-cli, containerd.io]
 
+# Supported releases for which Docker builds no new packages.
+docker_dropped_releases: [bullseye]
+
 docker_engine_package: "{{ 'docker-ce' if docker_chosen_source == 'docker-ce' else 'docker.io' }}"
 docker_wanted_version: "{{ docker_version | string | regex_replace('[.*]+$', '') }}"
 docker_has_wanted_version: >-
