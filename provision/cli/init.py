@@ -51,7 +51,7 @@ _EXAMPLES = {
 #   - {name: services, subnet: 10.10.1.0/24, attachable: true}
 """,
     "docker": '# docker: {registry_mirrors: ["https://mirror.example"]}\n',
-    "consul": "# consul: {version: 2.0.3, dns: true}    # {enabled: false} leaves it out\n",
+    "consul": "# consul: {version: 1.22.7, dns: true}    # {enabled: false} leaves it out\n",
 }
 
 

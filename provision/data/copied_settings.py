@@ -36,7 +36,7 @@ _KEPT = frozenset(
     consul_release_url consul_services consul_wait docker_daemon_options docker_insecure_registries
     docker_registry_mirrors docker_repository_url swarm_availability swarm_data_path_port
     swarm_default_addr_pool swarm_mtu swarm_networks swarm_node_labels swarm_subnet_size
-    swarm_wait consul_containers""".split()  # noqa: SIM905
+    swarm_wait consul_containers consul_signing_key""".split()  # noqa: SIM905
 )
 """The variables with these prefixes that a drill gets. Any other may name an interface, a path or
 a server of the original, and so may one that a later release adds."""

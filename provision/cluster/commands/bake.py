@@ -66,6 +66,7 @@ SOFTWARE_VARIABLES = (
     "consul_default_version",
     "consul_release_url",
     "consul_checksums",
+    "consul_signing_key",
     "consul_file",
     "consul_supported_systems",
     "consul_supported_architectures",

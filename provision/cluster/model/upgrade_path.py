@@ -7,18 +7,17 @@ https://developer.hashicorp.com/consul/docs/upgrade/instructions
 import re
 from collections.abc import Collection
 
+from provision import pins
 from provision.errors import UsageError
 
 VERSION = re.compile(r"\d+\.\d+\.\d+(?:[+-][A-Za-z0-9.+-]+)?")
 
 RELEASES = (
     *("1.8.19", "1.9.17", "1.10.12", "1.11.11", "1.12.9", "1.13.9", "1.14.11", "1.15.10"),
-    *("1.16.6", "1.17.3", "1.18.2", "1.19.2", "1.20.6", "1.21.5", "1.22.7", "2.0.3", "2.1.0"),
+    *("1.16.6", "1.17.3", "1.18.2", "1.19.2", "1.20.6", "1.21.5", "1.22.7", "2.0.4"),
+    pins.CONSUL.version,
 )
-"""The last known community version of each release, in order.
-
-2.0.4 is left out, because it can fail writes: https://github.com/hashicorp/consul/issues/23923
-"""
+"""The last known community version of each release, in order."""
 
 _REQUIRED_STEP = (1, 10)
 
@@ -32,7 +31,9 @@ def numbers(version: str) -> tuple[int, ...]:
 def require_valid(version: str) -> None:
     """Raise UsageError unless the text is a complete version."""
     if not VERSION.fullmatch(version):
-        example = next((v for v in RELEASES if numbers(v)[:2] == numbers(version)[:2]), "2.0.3")
+        example = next(
+            (v for v in RELEASES if numbers(v)[:2] == numbers(version)[:2]), RELEASES[-1]
+        )
         raise UsageError(
             f"{version!r} is not a version of Consul", hint=f"use three numbers, such as {example}"
         )

@@ -176,7 +176,7 @@ OTHER_SETTINGS = {
         docker_version docker_repository_url docker_cluster_repository_url
         docker_extra_packages docker_python_sdk docker_supported_systems
         docker_supported_architectures consul_source consul_version consul_default_version
-        consul_remembered consul_release_url consul_checksums consul_file
+        consul_remembered consul_release_url consul_checksums consul_signing_key consul_file
         consul_supported_systems consul_supported_architectures probe_image""",
     "limits a wait": "consul_wait swarm_wait",
     "is part of the swarm's state, for which matrix.py has faults": """swarm_advertise_address

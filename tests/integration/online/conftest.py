@@ -64,6 +64,7 @@ def online(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Online]:
             # This is the default since Engine 29.
             "docker_daemon_options": {"features": {"containerd-snapshotter": True}},
             "consul_release_url": f"{url}/consul",
+            "consul_signing_key": (download_sites() / "linux" / "debian" / "gpg").read_text(),
             "consul_version": CONSUL_VERSION,
         }
         try:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from tests.integration.online.docker_packages import docker_packages
 from tests.integration.online.downloads import cached_folder, download
+from tests.signing import Signer, new_signer
 
 CONSUL_VERSION = "1.8.7"
 """The newest version of Consul in Debian."""
@@ -21,19 +22,12 @@ def download_sites() -> Path:
 
 
 def _build(folder: Path) -> None:
-    # gpg's agent needs a short path for its socket.
-    with tempfile.TemporaryDirectory() as home:
-        gpg = ["gpg", "--batch", "--quiet", "--homedir", home]
-        parameters = ("--passphrase", "", "--quick-gen-key", "tests@localhost", "rsa3072")
-        subprocess.run([*gpg, *parameters], check=True, capture_output=True)
-        try:
-            _build_docker_repository(folder / "linux" / "debian", gpg)
-            _build_consul_release(folder, gpg)
-        finally:
-            subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True)
+    with new_signer() as signer:
+        _build_docker_repository(folder / "linux" / "debian", signer)
+        _build_consul_release(folder, signer)
 
 
-def _build_docker_repository(root: Path, gpg: list[str]) -> None:
+def _build_docker_repository(root: Path, signer: Signer) -> None:
     pool = Path("dists", "bookworm", "pool", "stable", "amd64")
     (root / pool).mkdir(parents=True)
     stanzas = []
@@ -61,12 +55,11 @@ def _build_docker_repository(root: Path, gpg: list[str]) -> None:
         f"SHA256:\n{checksums}",
         encoding="ascii",
     )
-    sign = [*gpg, "--output", str(release / "InRelease"), "--clearsign"]
-    subprocess.run([*sign, str(release / "Release")], check=True)
-    subprocess.run([*gpg, "--armor", "--output", root / "gpg", "--export"], check=True)
+    signer.gpg("--output", release / "InRelease", "--clearsign", release / "Release")
+    (root / "gpg").write_text(signer.key)
 
 
-def _build_consul_release(folder: Path, gpg: list[str]) -> None:
+def _build_consul_release(folder: Path, signer: Signer) -> None:
     root = folder / "consul" / CONSUL_VERSION
     root.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as scratch:
@@ -81,4 +74,4 @@ def _build_consul_release(folder: Path, gpg: list[str]) -> None:
     checksums.write_text(
         f"{'0' * 64}  {other_archive}\n{digest}  {archive.name}\n", encoding="ascii"
     )
-    subprocess.run([*gpg, "--output", f"{checksums}.sig", "--detach-sign", checksums], check=True)
+    signer.sign(checksums)

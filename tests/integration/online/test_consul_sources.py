@@ -23,6 +23,7 @@ from provision.resources import resource
 from tests.integration.command_line import provision
 from tests.integration.conftest import RealNode, new_lab
 from tests.integration.http_proxy import default_address
+from tests.signing import new_signer
 
 pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(600)]
 
@@ -35,12 +36,14 @@ class Servers:
 
     Parameters:
         faults: the statuses of the server's next answers to HEAD requests.
+        key: the key that signs the lists of hashes.
     """
 
     folder: Path
     nodes: list[RealNode]
     url: str
     faults: list[int]
+    key: str
 
     def on(self, command: str, number: int = 0) -> str:
         node = self.nodes[number]
@@ -65,7 +68,8 @@ class Servers:
         role = {"name": str(resource("playbooks", "roles", "consul")), "tasks_from": "install.yml"}
         play = {"hosts": "all", "gather_subset": ["min"], "tasks": [{"import_role": role}]}
         (self.folder / "site.yml").write_text(json.dumps([play]))
-        variables = {"consul_release_url": self.url, "consul_default_version": "2.0.4", **values}
+        variables = {"consul_release_url": self.url, "consul_default_version": "2.0.4"}
+        variables |= {"consul_signing_key": self.key, **values}
         arguments = ("-i", "hosts.yml", "site.yml", "-e", json.dumps(variables), *options)
         result = provision("play", *arguments, folder=self.folder, expect=expect)
         return " ".join((result.stdout + result.stderr).split())
@@ -84,6 +88,10 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
             zip_file.writestr("consul", f"#!/bin/sh\necho Consul v{version}\n")
         checksum = f"{hashlib.sha256(archive.read_bytes()).hexdigest()}  {archive.name}\n"
         archive.with_name(f"consul_{version}_SHA256SUMS").write_text(checksum)
+    with new_signer() as signer:
+        key = signer.key
+        for hashes in list(folder.glob("*/*SUMS")):
+            signer.sign(hashes)
     faults: list[int] = []
 
     class Handler(SimpleHTTPRequestHandler):
@@ -101,7 +109,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         url = f"http://{default_address()}:{server.server_port}"
         try:
-            yield Servers(folder, lab.grow(2), url, faults)
+            yield Servers(folder, lab.grow(2), url, faults, key)
         finally:
             server.shutdown()
             lab.destroy()
@@ -125,8 +133,9 @@ def test_an_unreachable_mirror_is_not_replaced_by_debians_package(servers: Serve
     assert servers.version() == ""
 
 
-def test_a_server_cannot_replace_the_pinned_release(servers: Servers) -> None:
-    assert "3020eea3fdfd" in servers.play(expect=2, consul_version="2.0.3")
+def test_a_server_cannot_replace_hashicorps_release(servers: Servers) -> None:
+    output = servers.play(expect=2, consul_version="2.0.3", consul_signing_key="")
+    assert "the signature of consul_2.0.3_SHA256SUMS is not valid" in output
     assert servers.version() == ""
 
 
@@ -147,12 +156,13 @@ def test_the_own_build_of_a_mirror_with_tls_needs_its_hash(
         threading.Thread(target=server.serve_forever, daemon=True).start()
         url = f"https://{address}:{server.server_port}"
         try:
-            output = servers.play(expect=2, consul_version="2.0.3", consul_release_url=url)
+            request = {"consul_version": "2.0.3", "consul_release_url": url}
+            output = servers.play(expect=2, consul_signing_key="", **request)
             assert "set `consul_checksums: {consul_2.0.3_linux_amd64.zip: HASH}`" in output
             assert servers.version() == ""
             archive = Path(servers.archive("2.0.3"))
             hashes = {archive.name: hashlib.sha256(archive.read_bytes()).hexdigest()}
-            servers.play(consul_version="2.0.3", consul_release_url=url, consul_checksums=hashes)
+            servers.play(consul_signing_key="", consul_checksums=hashes, **request)
         finally:
             server.shutdown()
     assert "2.0.3" in servers.version()

@@ -336,19 +336,6 @@ def test_each_node_has_its_own_token_and_each_seed_its_own_id() -> None:
     assert value("consul_seed_id") != value("consul_seed_id", consul_acl_seed="b" * 43 + "=")
 
 
-def test_a_download_is_checked_against_the_users_hash_the_pinned_one_or_the_servers_list() -> None:
-    def checksum(version: str, **more: Any) -> Any:
-        more |= {"ansible_facts": {"architecture": "x86_64"}}
-        return value("consul_zip_checksum", consul_chosen_version=version, **more)
-
-    default = value("consul_default_version")
-    assert re.fullmatch("[0-9a-f]{64}", checksum(default))
-    assert checksum(default, consul_checksums={f"consul_{default}_linux_amd64.zip": "ab"}) == "ab"
-    assert checksum(default, consul_release_url="http://m") == checksum(default)
-    assert checksum(default, consul_release_url="https://m") == checksum(default)
-    assert checksum("1.22.7", consul_release_url="http://m").endswith("consul_1.22.7_SHA256SUMS")
-
-
 def test_the_official_url_replaces_a_remembered_mirror() -> None:
     remembered, official = {"release_url": "https://m"}, value("consul_shown_url")
     assert value("consul_shown_url", consul_remembered=remembered) == "https://m"
@@ -378,7 +365,9 @@ def test_a_release_is_installed_from_a_mirror(tmp_path: Path) -> None:
         ("2.0.3", "n1", "", []),
         ("2.0.4", "n4", "", []),
         ("2.0.4", "n1", "", ["0s"]),
-        ("2.1.0", "n1", "# rpc_handshake_timeout", ["0s"]),
+        ("2.0.4", "n1", "# rpc_handshake_timeout", ["0s"]),
+        ("2.1.0", "n1", "", []),
+        ("2.1.1", "n1", "", []),
         ("2.0.4", "n1", "limits = { rpc_rate = 9 }", ["0s"]),
         ("2.0.4", "n1", 'limits { rpc_handshake_timeout = "30s" }', ["30s"]),
     ],

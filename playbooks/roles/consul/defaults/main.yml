@@ -1,6 +1,6 @@
 ---
 # Where Consul comes from:
-#   release       HashiCorp's releases, at consul_version, checked against a pinned hash or else SHA256SUMS
+#   release       HashiCorp's releases, at consul_version, checked against its signed list of hashes
 #   file          consul_file, a file on the controller: the release's zip or the program itself
 #   distribution  Debian's package. If the node's release has none, this one package is
 #                 installed from Debian bullseye, on the node's mirror or in Debian's archive.
@@ -15,17 +15,21 @@ consul_source: auto
 consul_version: ""
 
 # Version of a new cluster without a requested version.
-consul_default_version: 2.0.3
+consul_default_version: 2.1.1
 
 # The version and source of the cluster's Consul. provision sets it.
 consul_remembered: {}
 
-# HashiCorp's releases, or a mirror that has VERSION/consul_VERSION_linux_ARCH.zip and
-# VERSION/consul_VERSION_SHA256SUMS. The default is the URL from which the cluster got its version.
+# HashiCorp's releases, or a mirror that has VERSION/consul_VERSION_linux_ARCH.zip,
+# VERSION/consul_VERSION_SHA256SUMS and that list's .sig file. The default is the URL from which the cluster got its version.
 consul_release_url: "{{ consul_remembered.release_url | default('https://releases.hashicorp.com/consul') }}"
 
-# SHA-256 hashes by the name of a release's zip file. They replace the pinned hash and the server's list.
+# SHA-256 hashes by the name of a release's zip file. They replace the signed list.
 consul_checksums: {}
+
+# The ASCII-armored OpenPGP key that signs the lists of hashes. The default is HashiCorp's release key in
+# files/hashicorp.asc, whose fingerprint is C874 011F 0AB4 0511 0D02 1055 3436 5D94 72D7 468F.
+consul_signing_key: ""
 
 # Path on the controller, used with `consul_source: file`.
 consul_file: ""

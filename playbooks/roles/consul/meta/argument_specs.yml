@@ -14,7 +14,7 @@ argument_specs:
         description: The requested version. It is installed, or the role fails.
       consul_default_version:
         type: str
-        default: 2.0.3
+        default: 2.1.1
         description: Version of a new cluster without a requested version.
       consul_remembered:
         type: dict
@@ -27,7 +27,11 @@ argument_specs:
       consul_checksums:
         type: dict
         default: {}
-        description: SHA-256 hashes by the name of a release's zip file. They replace the pinned hash and the server's list.
+        description: SHA-256 hashes by the name of a release's zip file. They replace the signed list.
+      consul_signing_key:
+        type: str
+        default: ""
+        description: The ASCII-armored OpenPGP key that signs the lists of hashes, if it is not HashiCorp's release key.
       consul_file:
         type: str
         default: ""

@@ -1,7 +1,7 @@
 ---
 - name: Check whether the release can be downloaded
   ansible.builtin.uri:
-    url: "{{ consul_release_url }}/{{ consul_chosen_version }}/consul_{{ consul_chosen_version }}_SHA256SUMS"
+    url: "{{ consul_release_url }}/{{ consul_chosen_version }}/{{ consul_hash_list }}"
     method: HEAD
     timeout: 10
   register: consul_probe

@@ -2,7 +2,7 @@
 - name: Check the requested version
   ansible.builtin.assert:
     that: consul_version | string is match('^(\d+\.\d+\.\d+([+-][A-Za-z0-9.+-]+)?)?$')
-    fail_msg: "'{{ consul_version }}' is not a version of Consul. Set consul_version to three numbers, such as 2.0.3."
+    fail_msg: "'{{ consul_version }}' is not a version of Consul. Set consul_version to three numbers, such as 1.22.7."
     quiet: true
 
 - name: Read the version of the file

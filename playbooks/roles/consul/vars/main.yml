@@ -73,13 +73,11 @@ consul_architectures:
   i686: "386"
   armv7l: arm
 
-# Pin only hashes that two independent public sources confirm.
-consul_pinned_checksums:
-  consul_2.0.3_linux_amd64.zip: 3020eea3fdfd939eb021ecaca105a1513af52b22e76f2ee97ea85acc6ff2f832
+consul_download_directory: /var/cache
+consul_hash_list: consul_{{ consul_chosen_version }}_SHA256SUMS
 
-consul_zip_checksum: >-
-  {{ consul_checksums.get(consul_zip) or consul_pinned_checksums.get(consul_zip)
-  or consul_release_url ~ '/' ~ consul_chosen_version ~ '/consul_' ~ consul_chosen_version ~ '_SHA256SUMS' }}
+# The words of provision's get_url, and of Ansible's.
+consul_mismatch: checksum is wrong|did not match
 
 consul_zip: >-
   consul_{{ consul_chosen_version }}_linux_{{
@@ -105,8 +103,9 @@ consul_tls_directory: /etc/consul.d/tls
 consul_has_token_file: "{{ consul_stage | int >= 2 and consul_installed_version is version('1.15', '>=') }}"
 
 # These servers apply the timeout to idle streams too: https://github.com/hashicorp/consul/issues/23923
+# Later ones keep it, because it is one of two defenses against CVE-2026-87106.
 consul_needs_no_timeout: >-
-  {{ consul_is_server and consul_installed_version is version('2.0.4', '>=')
+  {{ consul_is_server and consul_installed_version is version('2.0.4', '>=') and consul_installed_version is version('2.1', '<')
      and consul_extra_config | string is not search('(?m)^[^#/]*rpc_handshake_timeout') }}
 
 # A value of consul_containers that is no boolean is a project's own variable.
