@@ -21,6 +21,7 @@ from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.executor.at_work import command_at_work
 from provision.cluster.executor.unfinished import REBUILD, RECOVERY, Work
 from provision.cluster.executor.unfinished import read as read_unfinished
+from provision.cluster.images.registry import image_warnings
 from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.cluster.survey import moved, versions
 from provision.cluster.survey.declared_view import with_settings
@@ -59,6 +60,7 @@ from provision.verify.checks.formation import (
     forming_step,
     not_formed,
 )
+from provision.verify.checks.versions import consul_versions, docker_versions
 from provision.verify.diagnosis import Diagnosis, Observation, diagnose
 
 __all__ = [
@@ -277,7 +279,7 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
             lambda: list(read_unfinished(cluster.store, view if any_running else None))
         )
         at_work = pool.submit(command_at_work, cluster.store, view if any_running else None)
-        notices = pool.submit(lambda: _notices(view) if any_running else [])
+        notices = pool.submit(lambda: _notices(cluster, view) if any_running else [])
         if plain:
             all_machines = cluster.as_machines().view(sessions, unreachable=unreachable)
             plain = ask_plain_machines(all_machines, plain)
@@ -299,7 +301,7 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
         checks = [CheckStatus("machine.login", "every node accepts the login", refused), *checks]
     expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
     certificates = sorted(expiries, key=lambda expiry: expiry.days)
-    warnings = versions.warnings(cluster)
+    warnings = [*versions.warnings(cluster), *image_warnings(cluster)]
     result = Status(
         cluster,
         rows,
@@ -367,7 +369,7 @@ def _failing_agents(view: ClusterView, checks: Sequence[CheckStatus]) -> list[No
     return [node for node in view.nodes if node.name in failing - explained]
 
 
-def _notices(view: ClusterView) -> list[str]:
+def _notices(cluster: Cluster, view: ClusterView) -> list[str]:
     """Return the warnings about nodes: deliberate states, and faults that no service notices."""
     reboots = [
         Finding(name, "needs a reboot", state.reboot_reason, f"run `provision node upgrade {name}`")
@@ -382,7 +384,11 @@ def _notices(view: ClusterView) -> list[str]:
     ]
     faults = [*reboots, *packages, *installed.notices(view), *services.notices(view)]
     faults += containers.notices(view)
-    return [*map(str, deliberate.notices(view)), *grouping.condensed(map(str, faults))]
+    return [
+        *versions.vulnerable(cluster, consul_versions(view), docker_versions(view)),
+        *map(str, deliberate.notices(view)),
+        *grouping.condensed(map(str, faults)),
+    ]
 
 
 def _finished(

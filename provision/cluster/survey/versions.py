@@ -12,6 +12,7 @@ from typing import Any
 
 from provision.access.view import Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.model import vulnerabilities
 from provision.cluster.model.upgrade_path import (
     VERSION,
     numbers,
@@ -156,15 +157,34 @@ def renew(cluster: Cluster, sessions: Sessions) -> None:
     write(cluster.store, _renewed(cluster, survey(cluster.view(sessions), cluster.nodes)))
 
 
-def differences(cluster: Cluster, names: Collection[str]) -> list[tuple[str, str]]:
-    """Return a node's name and a description for each declared version that is not installed.
+def installed(cluster: Cluster, names: Collection[str]) -> dict[Node, Software]:
+    """Return the software of those of these nodes that answer.
 
     This writes nothing. It adds the current record to the cluster's variables, for dry runs.
     """
     with SessionPool() as sessions:
         software = survey(cluster.view(sessions), [n for n in cluster.nodes if n.name in names])
     cluster.variables = {**_renewed(cluster, software), **cluster.variables}
+    return software
+
+
+def differences(cluster: Cluster, software: Mapping[Node, Software]) -> list[tuple[str, str]]:
+    """Return a node's name and a description for each declared version that is not installed."""
     return list(_differences(_declared(cluster), software))
+
+
+def vulnerable(cluster: Cluster, consul: Mapping[str, str], docker: Mapping[str, str]) -> list[str]:
+    """Return a warning for each program that lets a node take over others.
+
+    Parameters:
+        consul, docker: the version of each node that has the program.
+    """
+    source = read(cluster.store).get(DOCKER_SOURCE, "")
+    has_workers = any(node.swarm == "worker" for node in cluster.nodes)
+    return [
+        *vulnerabilities.of_consul(consul),
+        *vulnerabilities.of_docker(docker, source=source, has_workers=has_workers),
+    ]
 
 
 def warnings(cluster: Cluster) -> list[str]:

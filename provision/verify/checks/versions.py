@@ -23,6 +23,16 @@ def consul_versions(view: ClusterView) -> dict[str, str]:
     return {name: str(info["Version"]) for name, info in agents.items() if "Version" in info}
 
 
+def docker_versions(view: ClusterView) -> dict[str, str]:
+    """Return the version of each Docker Engine that answers, by node name."""
+    engines = {n: state.docker.info for n, state in snapshot.of_all(view, "dockerd").items()}
+    return {
+        name: str(info["ServerVersion"])
+        for name, info in engines.items()
+        if "ServerVersion" in info
+    }
+
+
 @check("consul.versions", "all nodes run the same version of Consul", repair=repairs.READ_LOGS)
 def consul(view: ClusterView) -> Iterator[Finding]:
     versions = consul_versions(view)

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from provision.access.view import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import inventory_plan, role_arguments
 from provision.cluster.commands.up.changes import UpPlan, with_changes
@@ -17,6 +18,7 @@ from provision.cluster.node_variables import written_variables
 from provision.cluster.project.project_file import role_variables
 from provision.cluster.steps.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.survey import versions
+from provision.cluster.survey.software import Software
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
 from provision.terminal import quantity
 from provision.transport.session import Sessions
@@ -49,7 +51,8 @@ def with_dry_run(proposal: UpProposal, sessions: Sessions) -> UpPlan:
     cluster.use_settings(
         proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
     )
-    differences = [Change("version", *pair) for pair in versions.differences(cluster, nodes)]
+    software = versions.installed(cluster, nodes)
+    differences = [Change("version", *pair) for pair in versions.differences(cluster, software)]
     changes: list[Change] = []
     facts: _Facts = {}
     if nodes:
@@ -67,8 +70,16 @@ def with_dry_run(proposal: UpProposal, sessions: Sessions) -> UpPlan:
     if is_imported:  # An export omits the inventory that its nodes follow.
         present = inventory_plan.carry(present, proposal.cluster)
     variables = changed_variables(present, proposal.cluster) if result.changes else {}
-    warnings = [*result.warnings, *_failures_of_bootstrap(facts)]
+    warnings = [*result.warnings, *_failures_of_bootstrap(facts), *_vulnerable(cluster, software)]
     return replace(result, variables=variables, warnings=warnings)
+
+
+def _vulnerable(cluster: Cluster, software: Mapping[Node, Software]) -> list[str]:
+    consul = {
+        n.name: s.consul.version for n, s in software.items() if n.consul and s.consul.version
+    }
+    docker = {n.name: s.docker.version for n, s in software.items() if s.docker.version}
+    return versions.vulnerable(cluster, consul, docker)
 
 
 def _failures_of_bootstrap(facts: _Facts) -> Iterator[str]:

@@ -175,7 +175,8 @@ def test_a_stored_declaration_does_not_block_a_repair(lab: Lab) -> None:
 def test_a_plan_lists_declared_versions_that_are_not_installed(lab: Lab) -> None:
     lab.surveys = [release("1.21.5"), release("2.0.4"), DEBIAN]
     lab.cluster.use_settings(None, {"consul_version": "2.0.4", "docker_version": "28.5"})
-    differences = versions.differences(lab.cluster, [node.name for node in lab.cluster.nodes])
+    software = versions.installed(lab.cluster, [node.name for node in lab.cluster.nodes])
+    differences = versions.differences(lab.cluster, software)
     assert [(node, text.partition(";")[0]) for node, text in differences] == [
         ("lab-node-1", "Consul 2.0.4 is declared, but 1.21.5 is installed"),
         ("lab-node-3", "Consul 2.0.4 is declared, but 1.8.7 is installed"),
