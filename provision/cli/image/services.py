@@ -235,7 +235,7 @@ def _two_paths(text: str, option: str) -> tuple[str, str]:
 @click.option(
     "--image",
     metavar="IMAGE",
-    help="Registry image, such as registry:2. [default: built from Debian's docker-registry]",
+    help="Registry image, such as registry:3.1.5. [default: built from Debian's docker-registry]",
 )
 @click.option(
     "--node",

@@ -1,5 +1,6 @@
 """`provision image registry`: run a registry in the cluster."""
 
+import os
 import shutil
 import tempfile
 from collections.abc import Callable, Sequence
@@ -15,12 +16,15 @@ from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.credentials import certificates
 from provision.cluster.credentials.docker_tls import RENEW_BEFORE, TlsFiles
 from provision.cluster.executor.execution import Execution, execute
+from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.elf import own_architecture
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.push import LineProgress, push
 from provision.cluster.images.registry import (
+    OFFICIAL_IMAGE,
     Registry,
+    image_warnings,
     registry_of,
     variables_file,
 )
@@ -29,15 +33,13 @@ from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.steps.common import RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
+from provision.errors import UsageError
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
 from provision.runner.events import Subscriber
 
 DEFAULT_IMAGE = "provision-registry:2"
 """The image that provision builds from Debian's package."""
-
-
-OFFICIAL_IMAGE = "registry:2.8.3"
 
 
 PACKAGE = "docker-registry"
@@ -86,7 +88,7 @@ def run(
         node, host, port, image: new settings for the registry. None keeps the current value.
 
     Raises:
-        UsageError: the node does not exist.
+        UsageError: the node does not exist, or cannot get the official image for an upgrade.
         MachineError: no manager answers, the image could not be copied, or the playbook failed.
     """
 
@@ -98,10 +100,33 @@ def run(
             registry = replace(registry, image=OFFICIAL_IMAGE)
         has_run = variables_file(execution.store).exists()
         old = registry_of(execution.cluster) if has_run else registry
+        if old.image != registry.image == OFFICIAL_IMAGE:
+            _require_official_image(execution.cluster, registry.node)
         return _plan(old, registry, progress)
 
     execute(workspace, name, steps, progress=progress, subscribers=subscribers)
-    return registry_of(Cluster.open(workspace, name))
+    cluster = Cluster.open(workspace, name)
+    for warning in image_warnings(cluster):
+        progress("", Notice.warning(warning))
+    return registry_of(cluster)
+
+
+def _require_official_image(cluster: Cluster, node: str) -> None:
+    """Refuse to stop a running registry for an image that its node cannot get."""
+    engine = engine_of(cluster, node)
+    with engine_errors(node):
+        if images.find_image(engine, OFFICIAL_IMAGE):
+            return
+    if os.environ.get("PROVISION_PULL") == "never":
+        reason = "PROVISION_PULL is never"
+    elif fault := ask_registry(engine, OFFICIAL_IMAGE).fault:
+        reason = fault.value
+    else:
+        return
+    raise UsageError(
+        f"{node} cannot pull {OFFICIAL_IMAGE}, because {reason}",
+        hint=f"send it with `provision image push {OFFICIAL_IMAGE}`, and run this command again",
+    )
 
 
 def _plan(old: Registry, registry: Registry, progress: LineProgress) -> list[Step[Operation]]:
@@ -158,7 +183,11 @@ def _load_default_image(cluster: Cluster, node: str, progress: LineProgress) -> 
         folder = Path(scratch, "deb")
         folder.mkdir()
         add_package(tree, PACKAGE, folder)
-        pack(DEFAULT_IMAGE, tree, Settings(entrypoint=["/usr/bin/docker-registry"]), archive)
+        # A newer system's package can be version 3, which exports traces by default.
+        settings = Settings(
+            entrypoint=["/usr/bin/docker-registry"], environment=["OTEL_TRACES_EXPORTER=none"]
+        )
+        pack(DEFAULT_IMAGE, tree, settings, archive)
         for result in push(cluster, archive_source(archive), [node], progress):
             if result.error is not None:
                 raise result.error

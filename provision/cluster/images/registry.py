@@ -1,9 +1,10 @@
 """Find the cluster's own registry, let nodes trust it, and publish images there."""
 
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision import hostport
+from provision import hostport, pins
 from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
 from provision.cluster.cluster import Cluster
@@ -11,12 +12,17 @@ from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.push import LineProgress, Pushed, push
 from provision.cluster.images.source import ImageSource
+from provision.cluster.model.upgrade_path import numbers
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.declared_view import with_settings
 from provision.errors import UsageError
 from provision.located import plain_yaml
 from provision.machines.store import ClusterStore
 from provision.verify.checks.installed import lacks_registry_files
+
+OFFICIAL_IMAGE = f"registry:{pins.REGISTRY.version}"
+
+_OFFICIAL_TAG = re.compile(r"(?:docker\.io/)?(?:library/)?registry:(\d+(?:\.\d+)*)(?:@.*)?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +68,22 @@ def registry_of(cluster: Cluster) -> Registry:
         settings["registry_port"],
         settings["registry_image"],
     )
+
+
+def image_warnings(cluster: Cluster) -> list[str]:
+    """Return a warning if the cluster's registry runs an older official image than the pin."""
+    path = variables_file(cluster.store)
+    # An import can leave out some of the settings, which must not break `status`.
+    settings = plain_yaml(path.read_text(encoding="utf-8"), str(path)) if path.exists() else None
+    image = str((settings or {}).get("registry_image"))
+    if not (match := _OFFICIAL_TAG.fullmatch(image)):
+        return []
+    # A tag such as 3 follows the newest release, so only its own numbers are compared.
+    running = numbers(match[1])
+    if running >= numbers(pins.REGISTRY.version)[: len(running)]:
+        return []
+    fix = f"run `provision image registry --image {OFFICIAL_IMAGE}`, which keeps the stored images"
+    return [f"the registry runs {image}, which gets no security updates; {fix}"]
 
 
 def trust_everywhere(operation: Operation) -> None:

@@ -7,9 +7,9 @@ registry_node: "{{ (provision_swarm_managers if provision_swarm_managers is defi
 registry_host: "{{ hostvars[registry_node].cluster_address | default(hostvars[registry_node].ansible_host | default(registry_node)) }}"
 registry_port: 5000
 
-# Image that runs the registry: registry:2, registry:3, or the one that `provision image registry` builds from
-# Debian's docker-registry.
-registry_image: registry:2
+# Image that runs the registry: version 2 or 3 of the official image, or the one that `provision image registry` builds
+# from Debian's docker-registry.
+registry_image: registry:3.1.5
 
 # Folder on the controller with ca.pem, server.pem, server-key.pem, client.pem and client-key.pem. Required.
 registry_tls_files: ""

@@ -15,7 +15,7 @@ argument_specs:
         description: Port of the registry.
       registry_image:
         type: str
-        default: registry:2
+        default: registry:3.1.5
         description: Image that runs the registry.
       registry_tls_files:
         type: str

@@ -37,7 +37,10 @@
   community.docker.docker_swarm_service:
     name: "{{ registry_service }}"
     image: "{{ registry_image }}"
+    # Naming the file bypasses the default configuration of version 3, which opens a debug port.
     args: [serve, /etc/docker/registry/config.yml]
+    # Version 3 exports traces by default. Version 2 has none, and a new variable would restart it.
+    env: "{{ omit if registry_image is search(':2([.][0-9.]+)?(@|$)') else {'OTEL_TRACES_EXPORTER': 'none'} }}"
     replicas: 1
     # The service needs no routing mesh, because it runs on one node. The mesh would need IPVS in the kernel.
     endpoint_mode: dnsrr
@@ -56,6 +59,30 @@
     restart_config: {condition: any, delay: 5s}
   run_once: true
   when: not ansible_check_mode or registry_key.secret_name | default('', true) | length > 0
+
+# After an update, the previous task still answers on the port for a moment.
+- name: Wait until the registry runs with these settings
+  ansible.builtin.uri:
+    url: "http://localhost/tasks?filters={{ {'service': [registry_service], '_up-to-date': ['true']} | to_json | urlencode }}"
+    unix_socket: /var/run/docker.sock
+    use_proxy: false
+  register: registry_tasks
+  until: "'running' in registry_tasks.json | default([]) | map(attribute='Status.State')"
+  retries: 120
+  delay: 1
+  failed_when: false
+  run_once: true
+  when: not ansible_check_mode
+
+- name: Check that the registry has started
+  ansible.builtin.assert:
+    that: "'running' in registry_tasks.json | default([]) | map(attribute='Status.State')"
+    fail_msg: >-
+      The registry did not start with the image {{ registry_image }} on {{ registry_node }}. Its stored images are kept. Run
+      `docker service ps --no-trunc {{ registry_service }}` on a manager to see why, or go back to the previous image.
+    quiet: true
+  run_once: true
+  when: not ansible_check_mode
 
 - name: Wait until the registry answers
   ansible.builtin.wait_for:
