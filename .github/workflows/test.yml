@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # Some tests run earlier releases.
           persist-credentials: false
@@ -38,7 +38,7 @@ jobs:
           - test-virtualbox
           - test-ordinary
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -58,7 +58,7 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-latest]
         driver: [docker, libvirt]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       # Container nodes run on Ubuntu itself, with its AppArmor and its Docker, as in a user's job.
@@ -72,7 +72,17 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: .ci/in-debian bookworm 'make test-newest-ansible'
+
+  pins:
+    if: github.event_name != 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: '"$(ci/python.sh)" scripts/check-pins'
