@@ -23,7 +23,6 @@ SECTIONS = {
         "[images of platforms](../molecule.md#platforms), and makes `deploy example` refuse "
         "[Traefik's own image](deployments.md#traefiks-image) if the nodes lack it. "
         "`image registry` likewise refuses an [upgrade](deployments.md#the-clusters-registry). "
-        ""
         "The default is `missing`.",
         "TRAEFIK_IMAGE TRAEFIK_ROUTES TRAEFIK_PORT TRAEFIK_ACME_EMAIL": "Some of the "
         "[variables of the Traefik example](deployments.md#traefiks-variables).",
