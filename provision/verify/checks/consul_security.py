@@ -81,9 +81,9 @@ def authority(view: ClusterView) -> Iterator[Finding]:
 )
 def acl(view: ClusterView) -> Iterator[Finding]:
     def check(node: Node) -> Iterator[Finding]:
-        for verb, method in (("read", "GET"), ("write", "PUT")):
+        for verb, method, body in (("read", "GET", None), ("write", "PUT", "x")):
             path = "/v1/kv/provision/probe/anonymous"
-            response = api.request(view, node, path, method=method, body="x", token="")
+            response = api.request(view, node, path, method=method, body=body, token="")
             if not response.status or response.status >= 500:
                 reason, unreachable = response.error or response.body, response.unreachable
                 raise NoAnswer.for_action("ask Consul", node, reason, unreachable=unreachable)

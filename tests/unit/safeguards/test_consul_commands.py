@@ -1,8 +1,12 @@
 """The commands that rotate, upgrade, restore and recover Consul do so only where they can."""
 
+import json
+
 import pytest
 
 from provision.cluster.credentials import consul_tls
+from provision.cluster.survey.software import Program, Software
+from tests.simulator import real_consul
 from tests.unit.safeguards.test_dry_runs import pack, release_consul
 
 
@@ -29,8 +33,8 @@ def test_an_upgrade_needs_a_version_and_reports_the_new_one(lab):
     config = lab.consul_answers["/v1/agent/self"]["Config"]
     lab.consul_answers["/v1/operator/autopilot/health"] = {"Servers": []}
     lab.refuse("consul upgrade", "version")
-    with lab.at("play consul_upgrade", lambda: config.update(Version="2.0.3")):
-        assert "2.0.3" in lab.run("consul upgrade --version 2.0.3").splitlines()[-1]
+    with lab.at("play consul_upgrade", lambda: config.update(Version="2.1.1")):
+        assert "2.1.1" in lab.run("consul upgrade --version 2.1.1").splitlines()[-1]
 
 
 def test_a_restore_shows_the_date_of_its_snapshot(lab):
@@ -59,3 +63,21 @@ def test_other_commands_go_to_consul_with_their_arguments_and_exit_code(lab, mon
     monkeypatch.setattr("provision.cluster.consul.access.run_consul", run_consul)
     lab.run("consul --node 1 --management kv get -v --help", 7)
     assert calls == [(("kv", "get", "-v", "--help"), "1", True)]
+
+
+@pytest.mark.parametrize(("version", "is_vulnerable"), [("2.0.3", True), ("2.0.4", False)])
+def test_status_and_plan_name_the_upgrades_of_vulnerable_versions(
+    unformed, monkeypatch, version, is_vulnerable
+):
+    unformed.form(nodes=4, managers=3, consul=True)
+    unformed.consul_answers = real_consul.answers()
+    unformed.consul_answers["/v1/agent/self"]["Config"]["Version"] = version
+    programs = Software(Program(version, "release"), Program("26.1.5", "docker-ce"))
+    monkeypatch.setattr(
+        "provision.cluster.survey.versions.survey", lambda _, nodes: dict.fromkeys(nodes, programs)
+    )
+    for command in ("status", "plan"):
+        with unformed.unchanged():
+            warnings = "\n".join(json.loads(unformed.run(f"{command} --json"))["warnings"])
+        assert ("`provision consul upgrade --version 2.1." in warnings) == is_vulnerable
+        assert "Docker 26.1.5 lets a worker act as a manager" in warnings

@@ -25,6 +25,7 @@ from provision.stacks.commands import remove_stack
 from provision.verify.checks import consul
 from tests.dry_runs import CHANGING, ON_REAL_NODES, Thing, command_of, unannounced
 from tests.examples import IS_FULL_SIZE
+from tests.simulator import real_consul
 from tests.simulator.driver import Driver
 from tests.simulator.lab import DB
 
@@ -68,9 +69,9 @@ def publish_updates(lab):
 
 
 def release_consul(lab):
-    lab.consul_answers["/v1/agent/self"] = {"Config": {"Version": "2.0.2"}}
+    lab.consul_answers["/v1/agent/self"] = real_consul.answers()["/v1/agent/self"]
     elect_a_consul_leader(lab)
-    Path("consul").write_text("#!Consul v2.0.3")
+    Path("consul").write_text("#!Consul v2.1.1")
 
 
 def grant_access(lab):

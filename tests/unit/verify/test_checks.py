@@ -26,6 +26,7 @@ from provision.verify.checks.base import (
     NoAnswer,
     Node,
 )
+from tests.simulator import real_consul
 from tests.unit.fake_nodes import FakeNodes, path_of, response
 
 NODES = tuple(
@@ -594,3 +595,19 @@ def test_a_cluster_is_not_checked_for_what_it_does_not_have():
     assert left_out(consul=None) == secure_only
     without_consul = left_out(nodes=[replace(node, consul=None) for node in NODES])
     assert {name.partition(".")[0] for name in without_consul} == {"consul"}
+
+
+@pytest.mark.parametrize(("state", "blamed"), [("healthy", set()), ("dead server", {"lab-node-3"})])
+def test_the_checks_read_the_answers_of_a_real_consul(state, blamed):
+    nodes = [
+        replace(node, name=f"lab-node-{number}", address=f"127.0.0.{number}")
+        for number, node in enumerate(NODES, 1)
+    ]
+    responses = real_consul.responses(state)
+    bodies = {path: (r["status"], json.dumps(r["body"])) for path, r in responses.items()}
+    view = ClusterView(nodes, Api(bodies | {"snapshot": ""}), TOKENS)
+    assert consul.leader.findings(view) == []
+    for check in (consul.members, consul.encryption):
+        assert {finding.node for finding in check.findings(view)} == blamed, check.name
+    for check in (consul.autopilot, consul.peers):  # They notice a dead server only later.
+        assert {finding.node for finding in check.findings(view)} <= blamed, check.name

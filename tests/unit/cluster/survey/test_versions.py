@@ -126,7 +126,7 @@ def test_text_from_a_node_cannot_become_a_template(lab: Lab) -> None:
         ({"consul_version": "1.20.6", "consul_source": "release"}, "cannot be downgraded"),
         (
             {"consul_version": "2.1.0", "consul_source": "release"},
-            "2.0.3`, then the same for 2.1.0",
+            "2.0.4`, then the same for 2.1.0",
         ),
         ({"consul_version": 1.22}, "such as 1.22.7"),
     ],
