@@ -27,9 +27,9 @@ from provision.cluster.project.project_file import (
 from provision.errors import DataError, UsageError, did_you_mean
 from provision.machines.composite import CompositeDriver
 from provision.machines.destination import Destination
-from provision.machines.driver import ClusterSpec, Driver, Endpoint
+from provision.machines.driver import Capabilities, ClusterSpec, Driver, Endpoint, adopts_servers
 from provision.machines.places import PLATFORMS_FILE
-from provision.machines.registry import effective_options, get_driver
+from provision.machines.registry import driver_capabilities, effective_options, get_driver
 from provision.machines.ssh_files import ssh_arguments
 from provision.machines.store import ClusterState, ClusterStore, MachineRecord
 from provision.transport.session import Request, Sessions
@@ -206,6 +206,18 @@ class Cluster:
     @property
     def has_consul(self) -> bool:
         return self.declaration.has_consul
+
+    @property
+    def capabilities(self) -> Capabilities:
+        """Return the capabilities of the main driver. Single machines can have another driver."""
+        return Capabilities.of(self.driver)
+
+    def capabilities_of(self, machine: str) -> Capabilities:
+        """Return the capabilities of a declared machine's driver."""
+        driver = self.declaration.machine(machine).driver
+        if not driver or driver == self.driver.name:
+            return self.capabilities
+        return driver_capabilities(driver, {})
 
     @property
     def shape(self) -> Shape:
@@ -406,7 +418,11 @@ class Cluster:
     def with_login(self, name: str, endpoint: Endpoint) -> Endpoint:
         """Return a driver's endpoint with the user who was chosen for this very machine."""
         known = self.endpoints.get(name)
-        if known is None or self.declaration.node(name).is_server or self.driver.name == "static":
+        if (
+            known is None
+            or self.declaration.node(name).is_server
+            or adopts_servers(self.driver.name)
+        ):
             return endpoint
         is_same = not set(known.host_keys).isdisjoint(endpoint.host_keys)
         return dataclasses.replace(endpoint, user=known.user) if is_same else endpoint

@@ -21,6 +21,7 @@ from provision import __version__, whole_file
 from provision.errors import DataError, Location, UsageError, did_you_mean
 from provision.machines import state
 from provision.machines.driver import SavedDisks
+from provision.machines.places import VAGRANT_FOLDER
 from provision.machines.store import ClusterState, ClusterStore
 
 FORMAT = 1
@@ -38,7 +39,7 @@ _NOT_SAVED = (
     "projects",
     "taken-over",
     "tunnels",
-    "vagrant",
+    VAGRANT_FOLDER,
 )
 """These files describe the workspace or belong to the driver, so a restore leaves them alone."""
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 
 from provision.machines.driver import (
+    Capabilities,
     CheckingDriver,
     ClusterSpec,
     Driver,
@@ -12,6 +13,11 @@ from provision.machines.driver import (
     Progress,
     WarningDriver,
 )
+
+
+def machine_driver(driver: Driver, machine: str) -> Driver:
+    """Return the driver of one machine, given that of its cluster."""
+    return driver.of(machine) if isinstance(driver, CompositeDriver) else driver
 
 
 class CompositeDriver:
@@ -24,6 +30,7 @@ class CompositeDriver:
 
     def __init__(self, main: Driver, others: Mapping[str, Driver]) -> None:
         self.name = main.name
+        self.capabilities = Capabilities.of(main)
         self._main = main
         self._others = dict(others)
 

@@ -2,6 +2,7 @@
 
 import enum
 import ipaddress
+import math
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -13,6 +14,7 @@ from provision.errors import MachineError, UsageError
 from provision.machines.capacity import Capacity
 from provision.machines.destination import Destination
 from provision.transport.target import check_names, split_jump
+lazy from provision.agent.cluster.survey.stored import Disk
 
 SSH_PORT = 22
 ENGINE_PORT = 2376
@@ -26,7 +28,18 @@ LOGINS_PROGRAM = "/usr/lib/provision/logins.py"
 INCOMPLETE = "incomplete"
 """The ``detail`` of a machine that has never completed its first boot, and so holds no data."""
 
+SERVER_DRIVER = "static"
+"""The driver that a cluster's state records for an existing server."""
+
+_HEADROOM = 1.1
+"""A node needs some memory beyond what it uses, or the kernel kills one of its processes."""
+
 _HOST_KEY = re.compile(r"[a-z0-9@.-]+ [A-Za-z0-9+/]+=*")
+
+
+def adopts_servers(driver: str | None) -> bool:
+    """Return whether a driver's name stands for existing servers, which are never destroyed."""
+    return driver == SERVER_DRIVER
 
 
 class Problem(str):
@@ -241,9 +254,40 @@ class Machine:
     memory: int | None = None
     detail: str = ""
 
+    @property
+    def is_server(self) -> bool:
+        return adopts_servers(self.driver)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Capabilities:
+    """What commands may assume about a driver's machines. The defaults are safe for any driver.
+
+    Parameters:
+        shares_kernel: the machines are containers, without a kernel or a disk cache of their own.
+        uses_subnet: a machine's address in the cluster's subnet follows from its index.
+        logins: the users who have the cluster's key and may become root, the preferred one first.
+        uses_node_images: the driver runs provision's node images on a Docker Engine, takes the
+            options of the Docker driver, and keeps a machine's Docker data in volumes.
+    """
+
+    shares_kernel: bool = False
+    uses_subnet: bool = False
+    logins: tuple[str, ...] = ()
+    uses_node_images: bool = False
+
+    @classmethod
+    def of(cls, driver: Driver) -> Capabilities:
+        """Return a driver's capabilities. An older driver may use the attribute for other data."""
+        declared = getattr(driver, "capabilities", None)
+        return declared if isinstance(declared, cls) else cls()
+
 
 class Driver(Protocol):
-    """Create, start, stop and destroy machines. Every method is idempotent."""
+    """Create, start, stop and destroy machines. Every method is idempotent.
+
+    A driver can also have the attribute ``capabilities``, and the methods of the protocols below.
+    """
 
     name: str
 
@@ -326,6 +370,24 @@ class WarningDriver(Protocol):
         ...
 
 
+@runtime_checkable
+class DiskReadingDriver(Protocol):
+    """An optional method, with which commands read a machine's files without SSH."""
+
+    def disk(self, cluster: ClusterSpec, name: str) -> Disk:
+        """Return the files of a machine, which need not run."""
+        ...
+
+
+@runtime_checkable
+class DiscardingDriver(Protocol):
+    """An optional method, with which `up` cleans up before it tries another driver or options."""
+
+    def discard_failed_attempt(self, cluster: ClusterSpec, names: Sequence[str]) -> None:
+        """Remove what is left of machines of which ``machines`` lists none as complete."""
+        ...
+
+
 @dataclass(frozen=True, slots=True)
 class SavedDisks:
     """The place of a snapshot's disks.
@@ -382,3 +444,13 @@ class ResizingDriver(Protocol):
     def resize(self, cluster: ClusterSpec, spec: MachineSpec) -> None:
         """Give a machine the CPUs and the memory of ``spec``. Keep its data."""
         ...
+
+
+def require_memory(spec: MachineSpec, used: int) -> None:
+    """Raise UsageError unless a node's memory has room for the MiB that it uses or reserves."""
+    if spec.memory < (needed := math.ceil(used * _HEADROOM)):
+        raise UsageError(
+            f"{spec.name} needs {used} MiB of memory, so a limit of {spec.memory} MiB could kill "
+            "its processes",
+            hint=f"set memory to at least {needed}, or scale services down first",
+        )

@@ -14,6 +14,7 @@ PENDING_HANDLERS_FILE = "owed_handlers.jsonl"
 PLATFORMS_FILE = "platforms.json"
 """The inventory of the containers in which a scenario runs its own images."""
 SERVERS_FILE = "servers.json"
+VAGRANT_FOLDER = "vagrant"
 
 LINKS_MARKER = "links-only"
 """The file that marks a ``.provision`` folder as one that provision has created for links."""

@@ -7,7 +7,7 @@ from typing import cast
 lazy from importlib.metadata import EntryPoint, entry_points
 
 from provision.errors import UsageError, did_you_mean
-from provision.machines.driver import Driver, MachineSpec, Problem
+from provision.machines.driver import Capabilities, Driver, MachineSpec, Problem
 lazy from provision.machines.docker.engine import EngineAddress
 lazy from provision.machines.vagrant import boxes
 lazy from provision.machines.vagrant.driver import VagrantDriver
@@ -59,6 +59,19 @@ def get_driver(name: str, options: Mapping[str, str]) -> Driver:
             hint=did_you_mean(name, names) or f"use one of: {', '.join(names)}",
         )
     return cast(Driver, factory(options))
+
+
+def driver_capabilities(name: str, options: Mapping[str, str]) -> Capabilities:
+    """Return the capabilities of a driver, or the defaults if ``get_driver`` refuses it."""
+    try:
+        return Capabilities.of(get_driver(name, options))
+    except UsageError:
+        return Capabilities()
+
+
+def is_implied(name: str | None) -> bool:
+    """Return whether a project that names this driver asks for no particular kind of machine."""
+    return name in (None, "auto", "docker", "static")
 
 
 def effective_options(name: str, options: Mapping[str, str]) -> Mapping[str, str]:

@@ -16,6 +16,7 @@ from provision.errors import (
 )
 from provision.machines import host_keys
 from provision.machines.driver import (
+    SERVER_DRIVER,
     ClusterSpec,
     Endpoint,
     Machine,
@@ -54,7 +55,7 @@ class StaticDriver:
         UsageError: an option was given.
     """
 
-    name = "static"
+    name = SERVER_DRIVER
 
     def __init__(self, options: Mapping[str, str] = {}) -> None:
         for key in options:

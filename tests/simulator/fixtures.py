@@ -10,8 +10,12 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.poly1305 import Poly1305
 
 from provision.data.restic import Repository
+from provision.machines import registry
+from tests.simulator.driver import Driver
 from tests.simulator.lab import DB, Lab
 from tests.simulator.machines import install_tools
+
+_INSTALLED_DRIVERS = registry._third_party
 
 
 @pytest.fixture(scope="session")
@@ -33,6 +37,20 @@ def unformed(tmp_path, tools, monkeypatch):
     (tmp_path / "project").mkdir()
     monkeypatch.chdir(tmp_path / "project")
     return Lab(tmp_path, tools, monkeypatch)
+
+
+@pytest.fixture
+def third_driver(unformed, tmp_path, monkeypatch):
+    """Install a package whose entry point offers the driver ``third``, and return that driver."""
+    metadata = tmp_path / "packages" / "third-1.dist-info"
+    metadata.mkdir(parents=True)
+    (metadata / "METADATA").write_text("Name: third\nVersion: 1\n")
+    (metadata / "entry_points.txt").write_text(f"[provision.drivers]\nthird = {__name__}:offer\n")
+    driver = Driver(unformed, "third")
+    monkeypatch.setitem(globals(), "offer", lambda options: driver)
+    monkeypatch.syspath_prepend(metadata.parent)
+    monkeypatch.setattr(registry, "_third_party", _INSTALLED_DRIVERS)
+    return driver
 
 
 @pytest.fixture

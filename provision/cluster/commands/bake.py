@@ -126,16 +126,16 @@ def with_baked_images(
     if cluster.endpoints and not is_known:
         return list(specs)
     inventory = cluster.inventory()
-    options = cluster.driver_options if cluster.driver.name == "docker" else {}
+    options = cluster.driver_options if cluster.capabilities.uses_node_images else {}
     roles = copies_for(cluster.store, cluster.project.folder)
     images: dict[str, str | None] = {}
     machines = []
     for spec in specs:
         release = spec.image or DEFAULT_RELEASE
         declared = cluster.declaration.as_machines().node(spec.name)
-        driver = declared.driver or cluster.driver.name
+        uses_node_images = cluster.capabilities_of(spec.name).uses_node_images
         needs_software = spec.name not in cluster.endpoints and not declared.is_plain
-        if not needs_software or driver != "docker" or not is_codename(release):
+        if not needs_software or not uses_node_images or not is_codename(release):
             machines.append(spec)
             continue
         node = cluster.declaration.resolve(declared)
@@ -170,7 +170,7 @@ def baked_software(cluster: Cluster, specs: Sequence[MachineSpec]) -> dict[Node,
     """Return the software of those just created nodes whose baked image describes it."""
     prefix = f"{baked_image.BAKED_REPOSITORY}:"
     images = {spec.name: spec.image for spec in specs if (spec.image or "").startswith(prefix)}
-    if not images or cluster.driver.name != "docker":
+    if not images or not cluster.capabilities.uses_node_images:
         return {}
     engine, software = Engine(cluster.driver_options), {}
     for node in cluster.nodes:

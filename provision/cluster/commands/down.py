@@ -31,10 +31,9 @@ from provision.cluster.survey.look import look, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import autolock
 from provision.errors import DataError, MachineError, ProvisionError, UsageError
-from provision.machines.composite import CompositeDriver
-from provision.machines.docker.driver import DockerDriver
-from provision.machines.driver import Driver, Machine, Progress
-from provision.machines.registry import driver_names, get_driver
+from provision.machines import discovery
+from provision.machines.composite import machine_driver
+from provision.machines.driver import DiskReadingDriver, Machine, Progress
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
 from provision.transport.pool import SessionPool
@@ -83,13 +82,13 @@ def down(
         machines[:] = cluster.driver.machines(cluster.spec)
         if not machines and not has_directory:
             raise no_such_cluster(store)
-        created = [machine for machine in machines if machine.driver != "static"]
+        created = [machine for machine in machines if not machine.is_server]
         if forget:
             _refuse_orphans(cluster, created)
             question = f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are."
             losses = [*_unlock_key(store), end]
             return [ForgetCluster(store, progress, expected=losses, question=question)]
-        servers = [machine.name for machine in machines if machine.driver == "static"]
+        servers = [machine.name for machine in machines if machine.is_server]
         _read_inventories(cluster, progress)
         cluster = execution.cluster = cluster.as_machines()
         is_shown = bool(servers) or accept is not None or execution.check
@@ -123,7 +122,7 @@ def down(
     with unlinked(store):
         execute(workspace, name, steps, consent=consent, progress=progress, ends_restore=True)
     for machine in machines:
-        if machine.driver != "static" and not forget:
+        if not machine.is_server and not forget:
             progress(machine.name, "removed")
     return [] if forget else [machine.name for machine in machines]
 
@@ -198,12 +197,12 @@ def _look(
     parts = ["engine", "owner", *(["consul"] if servers else [])]
     if not is_shown:
         parts = ["owner"]
-        skip |= {machine.name: "" for machine in machines if machine.driver == "docker"}
+        skip |= dict.fromkeys(_disk_readers(cluster, machines), "")
     try:
         survey = look(cluster, sessions, parts=parts, skip=skip, endpoints=endpoints)
         if any(name in cluster.endpoints for name in servers):
             owner.refuse_lost_secrets(cluster)
-        _refuse_replaced_containers(cluster, machines)
+        _refuse_replaced_machines(cluster, machines)
         owner.refuse_replaced_home(cluster, survey)
         # A machine is its creator's to remove, even if another cluster has adopted it.
         owner.refuse_foreign_nodes(cluster, [n for n in survey.nodes.values() if n.name in servers])
@@ -226,20 +225,24 @@ def _refuse_lasting_access(store: ClusterStore, silent_servers: Sequence[str]) -
         )
 
 
-def _refuse_replaced_containers(cluster: Cluster, machines: Sequence[Machine]) -> None:
-    """Raise ReplacedHome if another workspace manages a container node now.
+def _disk_readers(cluster: Cluster, machines: Sequence[Machine]) -> dict[str, DiskReadingDriver]:
+    """Return the drivers of the created machines whose files can be read without SSH."""
+    created = [machine.name for machine in machines if not machine.is_server]
+    drivers = {name: machine_driver(cluster.driver, name) for name in created}
+    return {n: driver for n, driver in drivers.items() if isinstance(driver, DiskReadingDriver)}
+
+
+def _refuse_replaced_machines(cluster: Cluster, machines: Sequence[Machine]) -> None:
+    """Raise ReplacedHome if another workspace manages a created machine now.
 
     The mark is read from the disk, so this also works for stopped nodes and without the state.
     """
     store = cluster.store
-    for name in (machine.name for machine in machines if machine.driver == "docker"):
-        driver = cluster.driver
-        driver = driver.of(name) if isinstance(driver, CompositeDriver) else driver
+    for name, driver in _disk_readers(cluster, machines).items():
         mark = None
-        if isinstance(driver, DockerDriver):
-            with suppress(OSError, MachineError):  # A broken machine must be removable.
-                text = driver.disk(cluster.spec, name).read(MARK).decode(errors="replace")
-                mark = owner.Mark.load(text)
+        with suppress(OSError, MachineError):  # A broken machine must be removable.
+            text = driver.disk(cluster.spec, name).read(MARK).decode(errors="replace")
+            mark = owner.Mark.load(text)
         is_later = mark and mark.is_created and mark.taken_over > store.taken_over()
         # Without its state, a workspace does not know that it has taken the cluster over itself.
         if mark and is_later and (cluster.endpoints or not mark.home.endswith(f":{store.root}")):
@@ -277,10 +280,10 @@ def _refuse_orphans(cluster: Cluster, created: Sequence[Machine]) -> None:
     snapshot_files.refuse_loss(cluster.store)
     if not created:
         return
-    # Vagrant's machines exist only through this workspace's files.
-    if all(machine.driver == "docker" for machine in created):
+    # Other machines, such as Vagrant's, may exist only through this workspace's files.
+    if len(_disk_readers(cluster, created)) == len(created):
         try:
-            _refuse_replaced_containers(cluster, created)
+            _refuse_replaced_machines(cluster, created)
         except owner.ReplacedHome:
             return
     raise UsageError(
@@ -306,22 +309,12 @@ def _reconstruct_cluster(store: ClusterStore, has_directory: bool) -> Cluster:
         has_directory: whether the cluster's directory exists. If not, only the labels of Docker
             containers can identify its machines.
     """
-    # `auto` does not apply, because it asks which driver can create new machines.
-    candidates = ["vagrant"] if (store.directory / "vagrant").is_dir() else ["docker", "vagrant"]
-    working = (name for name in candidates if not get_driver(name, {}).check())
-    main_driver = next(working, candidates[0]) if has_directory else "docker"
+    driver = discovery.likely_driver(store) if has_directory else discovery.driver_without_files()
+    if driver is None:
+        raise no_such_cluster(store)
     # A declaration needs a node, but the machines are found without it.
     unknown = Declaration((DeclaredNode(store.name, 1, role="manager"),))
-    cluster = Cluster(store, unknown, get_driver(main_driver, {}), {}, None, {})
-    if not has_directory:
-        if cluster.driver.check():
-            raise no_such_cluster(store)
-        return cluster
-    drivers: dict[str, Driver] = {}
-    for name in driver_names():
-        driver = get_driver(name, {})
-        if name != main_driver and not driver.check():
-            drivers |= {machine.name: driver for machine in driver.machines(cluster.spec)}
-    if drivers:
-        cluster.driver = CompositeDriver(cluster.driver, drivers)
+    cluster = Cluster(store, unknown, driver, {}, None, {})
+    if has_directory:
+        cluster.driver = discovery.with_other_drivers(driver, cluster.spec)
     return cluster

@@ -149,7 +149,7 @@ class Save(Step[Operation]):
     def run(self, operation: Operation, /) -> SavedCluster:
         cluster = operation.cluster
         _remove_unfinished(cluster)
-        if cluster.driver.name != "docker":  # A VM's own cache is no part of its disk.
+        if not cluster.capabilities.shares_kernel:  # A VM's own cache is no part of its disk.
             view = cluster.as_machines().view(operation.sessions)
             view.ask_each(view.nodes, lambda node: view.run(node, "sync"))
         try:

@@ -18,6 +18,7 @@ from provision.cluster.inventories.links import ADDRESS_VARIABLES, CONSUL_CONFIG
 from provision.cluster.model.request import DEFAULT_NODES
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.errors import MachineError, ProvisionError
+from provision.machines.driver import adopts_servers
 from provision.machines.filelock import file_lock
 from provision.machines.store import ClusterStore
 from provision.notices import Notice, announce
@@ -152,7 +153,7 @@ def declare(file: ProjectFile, options: Mapping[str, Any]) -> tuple[ProjectFile,
     elif isinstance(config, str):
         omitted += JOINS.findall(config)
         variables[CONSUL_CONFIG] = JOINS.sub("", config)
-    is_static = file.driver == "static" or (bool(file.servers) and file.driver is None)
+    is_static = adopts_servers(file.driver) or (bool(file.servers) and file.driver is None)
     driver_options = {} if is_static else dict(file.driver_options)
     omitted += [key for key in _ENGINE_OPTIONS if driver_options.pop(key, None)]
 

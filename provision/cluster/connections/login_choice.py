@@ -16,9 +16,6 @@ from provision.transport.session import Sessions
 from provision.transport.target import Become
 lazy from provision.cluster.inventories import server_logins
 
-_LOGINS = {"docker": ("root", "provision"), "vagrant": ("root", "vagrant", "provision")}
-"""The users who have the cluster's key and may become root, by driver."""
-
 
 def use_working(
     cluster: Cluster,
@@ -138,10 +135,7 @@ def own_users(cluster: Cluster, name: str) -> list[str]:
 def _logins(cluster: Cluster, name: str) -> tuple[str, ...]:
     """Return the users that a machine's driver provides. An existing server has none."""
     is_known = name in cluster.endpoints and name in cluster.declaration.names
-    if not is_known:
-        return ()
-    driver = cluster.declaration.node(name).driver or cluster.driver.name
-    return _LOGINS.get(driver, ())
+    return cluster.capabilities_of(name).logins if is_known else ()
 
 
 def _choices(cluster: Cluster, name: str, more_users: Sequence[str]) -> list[str]:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from provision.cluster.cluster import Cluster
 from provision.errors import UsageError, did_you_mean
-from provision.machines.driver import Endpoint, Machine, MachineState
+from provision.machines.driver import Endpoint, Machine, MachineState, adopts_servers
 from provision.machines.store import ClusterStore
 lazy from provision.cluster.inventories import description
 
@@ -29,6 +29,10 @@ class ClusterMachine:
     def driver(self) -> str:
         """Return the name of the driver that created the machine."""
         return self.cluster.declaration.machine(self.name).driver or self.cluster.driver.name
+
+    @property
+    def is_server(self) -> bool:
+        return adopts_servers(self.driver)
 
     @property
     def is_plain(self) -> bool:

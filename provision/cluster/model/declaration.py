@@ -8,7 +8,7 @@ from typing import Any
 from provision.access.view import Node
 from provision.errors import UsageError, did_you_mean
 from provision.machines.capacity import MIN_MEMORY as MIN_MEMORY
-from provision.machines.driver import MachineSpec
+from provision.machines.driver import MachineSpec, adopts_servers
 from provision.machines.releases import release
 from provision.machines.state import ClusterState, check_types
 
@@ -100,7 +100,7 @@ class DeclaredNode:
     @property
     def is_server(self) -> bool:
         """Return whether the machine is an existing server, which provision never destroys."""
-        return self.driver == "static"
+        return adopts_servers(self.driver)
 
     def spec(self) -> MachineSpec:
         """Return the machine's description for its driver."""

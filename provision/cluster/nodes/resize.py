@@ -24,8 +24,14 @@ from provision.cluster.swarm.restart import resume
 from provision.cluster.swarm.restart_steps import Maintain
 from provision.errors import UsageError
 from provision.machines.composite import CompositeDriver
-from provision.machines.docker.limits import require_memory
-from provision.machines.driver import Machine, MachineSpec, MachineState, Progress, ResizingDriver
+from provision.machines.driver import (
+    Machine,
+    MachineSpec,
+    MachineState,
+    Progress,
+    ResizingDriver,
+    require_memory,
+)
 from provision.notices import Notice
 from provision.transport.session import Sessions
 from provision.verify.checks.base import Check

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from provision import grouping
 from provision.cluster.cluster import Cluster
 from provision.cluster.rehearsal import logins, network, simulation
+from provision.errors import ProvisionError
 from provision.inventory.rehearsal import Rehearsal
 from provision.machines.releases import DEFAULT_RELEASE, system_name
 from provision.report.record import Recorder
@@ -41,11 +42,21 @@ def absences(rehearsal: Rehearsal) -> Iterator[str]:
 
 def reasons(rehearsal: Rehearsal, run: Recorder) -> list[str]:
     """Return a hint for each failure of a run that a server might not have had."""
+    failures = list(_failures(run))
+    has_containers = bool(failures) and _has_containers(rehearsal)
     hints = (
-        network.reason(rehearsal, text) or simulation.reason(rehearsal, text)
-        for text in _failures(run)
+        network.reason(rehearsal, text) or (simulation.reason(text) if has_containers else None)
+        for text in failures
     )
     return list(dict.fromkeys(filter(None, hints)))
+
+
+def _has_containers(rehearsal: Rehearsal) -> bool:
+    workspace, name = rehearsal.folder.parent.parent, rehearsal.folder.name
+    try:
+        return Cluster.open(workspace, name).capabilities.shares_kernel
+    except ProvisionError:  # A hint must not hide the failure of the run.
+        return False
 
 
 def other_system(cluster: Cluster, run: Recorder) -> list[str]:

@@ -12,7 +12,6 @@ from provision import grouping
 from provision.access.nodes import Answer
 from provision.cluster.cluster import Cluster
 from provision.errors import ProvisionError
-from provision.inventory.rehearsal import Rehearsal
 from provision.terminal import clean
 from provision.transport.pool import SessionPool
 
@@ -76,7 +75,7 @@ def differences(cluster: Cluster, sessions: SessionPool) -> list[str]:
     reports = {node.name: _parse(answer) for node, answer in answers.items()}
     lines = list(describe({name: report for name, report in reports.items() if report}))
     silent = [node.name for node in cluster.nodes if not reports.get(node.name)]
-    if silent and cluster.driver.name == "docker":
+    if silent and cluster.capabilities.shares_kernel:
         lines.append(f"cannot read what was simulated on {grouping.names(silent)}")
     return lines
 
@@ -115,10 +114,8 @@ def _some(names: Sequence[str]) -> str:
     return f"{shown} and {omitted} more" if omitted > 0 else shown
 
 
-def reason(rehearsal: Rehearsal, failure: str) -> str | None:
+def reason(failure: str) -> str | None:
     """Return a hint if a task has failed because a container cannot do it."""
-    if (rehearsal.folder / "vagrant").is_dir():
-        return None
     # The patterns take quadratic time in a long line.
     text = "\n".join(line[:1000] for line in failure.replace("\\n", "\n").splitlines())
     if re.search(_UNKNOWN_SETTING, text):

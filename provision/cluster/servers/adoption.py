@@ -23,7 +23,7 @@ def require_free(store: ClusterStore, machines: Sequence[DeclaredNode]) -> None:
     Raises:
         UsageError: another cluster of this user has adopted one of the servers.
     """
-    servers = [machine for machine in machines if machine.driver == "static"]
+    servers = [machine for machine in machines if machine.is_server]
     others = [name for name in ClusterStore.names(store.root) if name != store.name]
     endpoints = map(_declared_endpoint, servers if others else ())
     routes = {route(endpoint) for endpoint in endpoints if endpoint}

@@ -23,7 +23,7 @@ from provision.cluster.servers.new_servers import password_refusal
 from provision.errors import MachineError, UsageError, did_you_mean
 from provision.machines import host_keys
 from provision.machines.destination import Destination
-from provision.machines.driver import Endpoint
+from provision.machines.driver import SERVER_DRIVER, Endpoint
 from provision.machines.installing import how_to_install
 from provision.machines.server_options import route
 from provision.machines.ssh_files import known_hosts_text
@@ -135,7 +135,7 @@ def destination(server: DeclaredNode) -> str | None:
     """Return the destination that ``read_servers`` turns into this server, or None."""
     options = server.options
     known = {"address", "user", "port", "host-key", "local-address"}
-    if server.driver != "static" or options.keys() - known:
+    if not server.is_server or options.keys() - known:
         return None
     is_as_written = "local-address" in options
     try:
@@ -186,7 +186,7 @@ def _is_path(text: str) -> bool:
 
 
 def _node(name: str, options: dict[str, str]) -> DeclaredNode:
-    return DeclaredNode(name, 0, "static", options=options)
+    return DeclaredNode(name, 0, SERVER_DRIVER, options=options)
 
 
 def _options(server: Destination) -> dict[str, str]:

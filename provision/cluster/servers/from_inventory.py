@@ -12,6 +12,7 @@ from provision.cluster.inventories import names, passwords, roles, secrets, sour
 from provision.cluster.model.declaration import DeclaredNode, refuse_too_many_nodes
 from provision.errors import InventoryError, TemplateError, UsageError
 from provision.inventory import Host, Inventory
+from provision.machines.driver import SERVER_DRIVER
 from provision.runner.connections import resolver
 from provision.runner.options import RunOptions
 from provision.transport.target import SSH_ALIASES, Become, Target
@@ -67,7 +68,7 @@ def _server(path: str, inventory: Inventory, host: Host) -> DeclaredNode:
     return DeclaredNode(
         name,
         0,
-        "static",
+        SERVER_DRIVER,
         options={key: str(value) for key, value in options.items() if value not in (None, "")},
         connection=_other_settings(target, become),
         inventory=path,

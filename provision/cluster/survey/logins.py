@@ -8,7 +8,7 @@ from provision.access.view import Finding
 from provision.cluster.cluster import Cluster
 from provision.cluster.survey.node_faults import NodeStatus
 from provision.errors import MachineError
-from provision.machines.composite import CompositeDriver
+from provision.machines.composite import machine_driver
 
 _ALLOW_ROOT = (
     'sed -i "s/^ *PermitRootLogin.*/PermitRootLogin prohibit-password/I" '
@@ -19,8 +19,7 @@ _ALLOW_ROOT = (
 def refused_logins(cluster: Cluster, nodes: Sequence[NodeStatus]) -> Iterator[Finding]:
     """Yield a finding per node. Somebody has closed that login, so provision does not open it."""
     for node in nodes:
-        driver, user = cluster.driver, cluster.endpoints[node.name].user
-        driver = driver.of(node.name) if isinstance(driver, CompositeDriver) else driver
+        driver, user = machine_driver(cluster.driver, node.name), cluster.endpoints[node.name].user
         way = repairs.by_hand(
             f"log in as another user or on its console, and let {user} log in with the key again: "
             "see PermitRootLogin and AllowUsers in sshd_config, and authorized_keys"

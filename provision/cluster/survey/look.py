@@ -18,8 +18,8 @@ from provision.cluster.survey import consul, docker, host_names, network, owner,
 from provision.cluster.survey.answers import mounted_paths, read_node, with_users
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.survey.tasks import Schedule
-from provision.machines.composite import CompositeDriver
-from provision.machines.driver import Endpoint, Machine, MachineState
+from provision.machines.composite import machine_driver
+from provision.machines.driver import DiskReadingDriver, Endpoint, Machine, MachineState
 from provision.machines.ssh_files import known_hosts_text
 from provision.transport.session import Sessions
 
@@ -137,12 +137,9 @@ def with_disks(
     """Add what the disks of silent machines hold, if their driver can read them."""
     disks = {}
     for name in (machine.name for machine in machines if machine.name in survey.silent):
-        driver = cluster.driver
-        open_disk = getattr(
-            driver.of(name) if isinstance(driver, CompositeDriver) else driver, "disk", None
-        )
-        if open_disk is not None and (names is None or name in names):
-            disk = open_disk(cluster.spec, name)
+        driver = machine_driver(cluster.driver, name)
+        if isinstance(driver, DiskReadingDriver) and (names is None or name in names):
+            disk = driver.disk(cluster.spec, name)
             node = read_node(name, {"host_name": name, "engine": stored.read(disk)})
             if name in cluster.declaration.plain_names:
                 node = _without_swarm(node)
@@ -159,11 +156,9 @@ def with_disks(
 
 def surviving_disks(cluster: Cluster, machines: Sequence[Machine]) -> Iterator[str]:
     """Yield the nodes whose machines are gone, while their disks still exist."""
-    existing, driver = {machine.name for machine in machines}, cluster.driver
+    existing = {machine.name for machine in machines}
     for name in (name for name in cluster.endpoints if name not in existing):
-        has_disk = getattr(
-            driver.of(name) if isinstance(driver, CompositeDriver) else driver, "has_disk", None
-        )
+        has_disk = getattr(machine_driver(cluster.driver, name), "has_disk", None)
         if has_disk is not None and has_disk(cluster.spec, name):
             yield name
 

@@ -22,6 +22,7 @@ from provision.machines.docker.node import MIB, NodePlan, is_in_progress, start_
 from provision.machines.docker.node_image import SOURCES, NodeImages
 from provision.machines.docker.publishing import is_routable, published_ports, publishing_note
 from provision.machines.driver import (
+    Capabilities,
     ClusterSpec,
     Endpoint,
     Machine,
@@ -73,6 +74,9 @@ class DockerDriver:
     """
 
     name = "docker"
+    capabilities = Capabilities(
+        shares_kernel=True, uses_subnet=True, logins=("root", "provision"), uses_node_images=True
+    )
 
     def __init__(self, options: Mapping[str, str] = {}) -> None:
         for key, value in options.items():
@@ -166,7 +170,7 @@ class DockerDriver:
         containers = self._containers(cluster.name)
         for container in containers:
             require_owner("container", str(container.name), container.labels, cluster)
-        return [_machine(container) for container in containers]
+        return [_machine(container, self.name) for container in containers]
 
     def subnet(self, cluster: ClusterSpec) -> str | None:
         network = docker_network.find(self._engine, cluster)
@@ -465,7 +469,7 @@ def _address(network: Network, container: Container) -> str:
 
 
 def _spec(container: Container) -> MachineSpec:
-    machine, config = _machine(container), container.attrs["Config"]
+    machine, config = _machine(container, DockerDriver.name), container.attrs["Config"]
     return MachineSpec(
         machine.name,
         machine.index,
@@ -476,7 +480,7 @@ def _spec(container: Container) -> MachineSpec:
     )
 
 
-def _machine(container: Container) -> Machine:
+def _machine(container: Container, driver: str) -> Machine:
     state, detail = _STATES.get(container.status, (MachineState.BROKEN, container.status))
     config, container_state = container.attrs["HostConfig"], container.attrs["State"]
     if state is MachineState.STOPPED and container_state.get("OOMKilled"):
@@ -485,7 +489,7 @@ def _machine(container: Container) -> Machine:
         name=machine_name(container),
         index=int(container.labels.get(INDEX, 0)),
         state=state,
-        driver=DockerDriver.name,
+        driver=driver,
         cpus=config["NanoCpus"] / 1_000_000_000 or None,
         memory=config["Memory"] // MIB or None,
         detail=detail,

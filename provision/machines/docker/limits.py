@@ -10,10 +10,7 @@ lazy from docker.models.containers import Container
 from provision.errors import UsageError
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.docker.node import MIB
-lazy from provision.machines.driver import MachineSpec
-
-_HEADROOM = 1.1
-"""A node needs some memory beyond what it uses, or the kernel kills one of its processes."""
+from provision.machines.driver import MachineSpec, require_memory
 
 _READ_CGROUP = (
     "cd /sys/fs/cgroup && if [ -e memory.current ]; then cat memory.current memory.stat; "
@@ -62,16 +59,6 @@ def _read_cgroup(container: Container) -> dict[str, Any]:
         return {"usage": int(usage), "stats": {k: int(v) for k, v in map(str.split, lines)}}
     except ValueError:
         return {}
-
-
-def require_memory(spec: MachineSpec, used: int) -> None:
-    """Raise UsageError unless a node's memory has room for the MiB that it uses or reserves."""
-    if spec.memory < (needed := math.ceil(used * _HEADROOM)):
-        raise UsageError(
-            f"{spec.name} needs {used} MiB of memory, so a limit of {spec.memory} MiB could kill "
-            "its processes",
-            hint=f"set memory to at least {needed}, or scale services down first",
-        )
 
 
 def update(engine: Engine, container: Container, spec: MachineSpec) -> None:

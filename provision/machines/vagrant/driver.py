@@ -11,6 +11,7 @@ from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines import subnets
 from provision.machines.driver import (
     INCOMPLETE,
+    Capabilities,
     ClusterSpec,
     Endpoint,
     Machine,
@@ -75,6 +76,7 @@ class VagrantDriver:
     """
 
     name = "vagrant"
+    capabilities = Capabilities(uses_subnet=True, logins=("root", "vagrant", "provision"))
     resize_needs_restart = True
 
     def __init__(self, options: Mapping[str, str] = {}) -> None:
@@ -185,6 +187,11 @@ class VagrantDriver:
             self._up(cluster, spec.name, progress)
         survivors.remember(folder, shape["provider"], spec.name)
         return self._reachable_endpoint(cluster, shape, spec.name, progress)
+
+    def discard_failed_attempt(self, cluster: ClusterSpec, names: Sequence[str]) -> None:
+        for name in names:
+            self.destroy(cluster, name)
+        self.cleanup(cluster)
 
     def has_disk(self, cluster: ClusterSpec, name: str) -> bool:
         """Return whether a machine's disk exists, even without the machine."""

@@ -20,6 +20,7 @@ from provision import whole_file
 from provision.errors import DataError, Location
 from provision.machines import subnets
 from provision.machines.driver import ClusterSpec, MachineSpec
+from provision.machines.places import VAGRANT_FOLDER
 from provision.machines.releases import DEFAULT_RELEASE
 from provision.machines.vagrant import image as vagrant_image
 from provision.machines.vagrant.networks import pick_subnets as pick_subnets
@@ -33,7 +34,7 @@ class ShapeFolder:
 
     def __init__(self, cluster: ClusterSpec) -> None:
         self._cluster = cluster
-        self.path = cluster.directory / "vagrant"
+        self.path = cluster.directory / VAGRANT_FOLDER
         self.shape_file = self.path / "shape.json"
 
     def read(self) -> dict[str, Any] | None:

@@ -15,7 +15,7 @@ from provision.agent.system import kernel
 from provision.errors import MachineError, UsageError
 from provision.machines import host, registry
 from provision.machines.docker.engine import Engine, docker_errors, start_hint, unsupported_reason
-from provision.machines.driver import Problem
+from provision.machines.driver import Capabilities, Problem
 from provision.machines.installing import how_to_install
 
 
@@ -47,6 +47,13 @@ def test_an_unknown_driver_gets_a_suggestion() -> None:
 def test_docker_is_built_in() -> None:
     assert registry.driver_names()[0] == "docker"
     assert registry.get_driver("docker", {}).name == "docker"
+
+
+@pytest.mark.usefixtures("third_party")
+def test_a_driver_without_capabilities_gets_the_defaults(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert registry.driver_capabilities("fake", {}) == Capabilities()
+    monkeypatch.setattr(FakeDriver, "capabilities", ["NET_ADMIN"], raising=False)
+    assert registry.driver_capabilities("fake", {}) == Capabilities()
 
 
 @pytest.mark.usefixtures("third_party")

@@ -1,3 +1,3 @@
-from tests.simulator.fixtures import lab, repository, shop, tools, unformed
+from tests.simulator.fixtures import lab, repository, shop, third_driver, tools, unformed
 
-__all__ = ["lab", "repository", "shop", "tools", "unformed"]
+__all__ = ["lab", "repository", "shop", "third_driver", "tools", "unformed"]

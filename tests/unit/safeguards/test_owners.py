@@ -147,7 +147,6 @@ def test_stopped_containers_that_were_taken_over_are_only_forgotten(unformed, mo
     disk = SimpleNamespace(
         read=lambda path: (lab[1].read(path[1:]) or "").encode(), names=lambda path: []
     )
-    monkeypatch.setattr("provision.cluster.commands.down.DockerDriver", Driver)
     monkeypatch.setattr(Driver, "disk", lambda *_: disk, raising=False)
     lab.form(nodes=1, driver="docker")
     lab[1].power(on=False)

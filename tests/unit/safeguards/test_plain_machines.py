@@ -11,6 +11,7 @@ from provision.api import open_cluster
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, UsageError
 from provision.machines.capacity import Capacity
+from provision.machines.discovery import Discovered
 from provision.machines.driver import DoesNotFit
 from tests.simulator.driver import Driver
 from tests.simulator.rehearsals import MIXED, NODES, PLAIN, UP, rehearse
@@ -292,10 +293,8 @@ def test_an_export_has_the_plain_machines_and_no_paths(unformed, monkeypatch, tm
 def test_a_rehearsal_without_its_state_is_not_reclaimed_as_nodes(unformed, monkeypatch, hosts):
     lab = rehearse(unformed, hosts)
     declaration = declared(lab)
-    found = ("fake", "", declaration.specs(), declaration.shared_names)
-    monkeypatch.setattr(
-        "provision.cluster.commands.sharing.reclaim._created_machines", lambda *_: found
-    )
+    found = Discovered("fake", declaration.specs(), declaration.shared_names)
+    monkeypatch.setattr("provision.machines.discovery.discover", lambda *_: found)
     shutil.rmtree(lab.store.directory)
     lab.refuse("cluster reclaim --yes", "is a rehearsal")
 

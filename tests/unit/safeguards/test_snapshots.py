@@ -2,12 +2,14 @@
 
 import json
 import shutil
+from pathlib import Path
 
 import pytest
 
 from provision.cluster import snapshot_files
 from provision.cluster.commands import snapshot
 from provision.cluster.credentials.grants import Grants
+from provision.machines.driver import Capabilities
 from tests.simulator.rehearsals import PLAIN, rehearse
 
 
@@ -144,3 +146,32 @@ def test_format_1_opens_and_a_later_one_is_refused(saved):
     assert json.loads(saved.run("snapshot ls --json"))[0]["created"] == record["created"]
     file.write_text(json.dumps(record | {"format": 2}))
     saved.refuse("snapshot restore first --yes", "a later version", 4)
+
+
+@pytest.mark.parametrize("shares_kernel", [False, True])
+def test_commands_follow_the_capabilities_of_another_packages_driver(
+    unformed, third_driver, shares_kernel
+):
+    lab = unformed
+    if shares_kernel:
+        third_driver.capabilities = Capabilities(shares_kernel=True)
+    Path("hosts.ini").write_text(PLAIN)
+    Path("site.yml").write_text(
+        "- {hosts: all, gather_facts: false, tasks: [fail: {msg: Device /dev/sdb not found}]}"
+    )
+    lab.run("up hosts.ini --rehearse --driver third --no-consul")
+    assert lab.store.read().driver == "third"
+
+    _, verdict = lab.attempt("rehearse site.yml -i hosts.ini --on lab --no-tests")
+    assert "/dev/sdb not found" in verdict
+    assert ("a container has no disks" in verdict) == shares_kernel
+
+    lab.events.clear()
+    lab.run("snapshot save first")
+    assert bool(lab.seen(r"\bsync\b")) != shares_kernel
+    lab.run("snapshot restore first --yes")
+    lab.run("snapshot rm first --yes")
+
+    lab.refuse("down --forget --yes", "no other workspace manages")
+    lab.run("down --yes")
+    assert not lab.machines

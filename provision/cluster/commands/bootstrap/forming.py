@@ -186,7 +186,7 @@ def form_swarm(operation: Operation, attempt: Attempt, output: PhaseOutput) -> N
         lambda failed: _save_unlock_key(operation, failed=failed),
     )
     cluster = operation.cluster
-    if attempt.is_new and not attempt.check and cluster.driver.name == "docker":
+    if attempt.is_new and not attempt.check and cluster.capabilities.uses_node_images:
         # `verify` needs this image, and the nodes are idle until Consul has a leader.
         build_probe_image(cluster, operation.view, operation.sessions)
     output.result = f"{_roles(operation, 'manager', 'worker')}, {output.changes}"

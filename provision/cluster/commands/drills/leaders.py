@@ -54,7 +54,7 @@ def observe(run: DrillRun) -> Situation:
         swarm.name if swarm else "",
         consul.name if consul else "",
         run.target.name if run.target else "",
-        [n for n in run.cluster.endpoints if ClusterMachine(run.cluster, n).driver == "static"],
+        [n for n in run.cluster.endpoints if ClusterMachine(run.cluster, n).is_server],
         gateways,
         without_iptables,
     )

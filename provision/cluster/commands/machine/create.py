@@ -33,7 +33,7 @@ from provision.cluster.survey.look import look
 from provision.cluster.swarm.restart_steps import effects_of
 from provision.errors import UsageError
 from provision.located import dump_data
-from provision.machines.driver import MachineSpec, Progress
+from provision.machines.driver import MachineSpec, Progress, adopts_servers
 from provision.machines.registry import choose_driver
 from provision.machines.store import ClusterState, ClusterStore
 from provision.runner.events import Subscriber
@@ -192,7 +192,7 @@ def _node(
         if machine.tls_sans:
             changes["tls_sans"] = tuple(machine.tls_sans)
         return dataclasses.replace(saved, **changes)
-    if driver is None and state is not None and state.driver != "static":
+    if driver is None and state is not None and not adopts_servers(state.driver):
         driver = state.driver
     if driver is None:
         driver, reason = choose_driver([MachineSpec(machine.name, FIRST_NAMED_INDEX, **settings)])

@@ -110,7 +110,7 @@ def remove_all(
         MachineError: the driver cannot destroy a machine.
     """
     everyone = ", ".join(machine.name for group in by_cluster(machines) for machine in group)
-    is_destroyed = any(machine.driver != "static" for machine in machines)
+    is_destroyed = not all(machine.is_server for machine in machines)
     question = f"Remove {everyone}{' and all data on them' if is_destroyed else ''}?"
 
     def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:

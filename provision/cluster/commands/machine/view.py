@@ -197,7 +197,7 @@ def inspection(lookup: ClusterMachine) -> dict[str, Any]:
     spec = lookup.cluster.declaration.node(lookup.name)
     machine = lookup.machine()
     certificate, key = files.server(lookup.name)
-    adopted = lookup.driver == "static"
+    adopted = lookup.is_server
     expiries = {expiry.subject: expiry for expiry in docker_tls.expiries(lookup.cluster)}
     expiry = expiries.get(lookup.name)
     return {

@@ -27,7 +27,7 @@ from provision.cluster.steps.ownership import announce_home
 from provision.cluster.steps.step import Reach, Step
 from provision.errors import UsageError
 from provision.located import dump_data
-from provision.machines.driver import Endpoint
+from provision.machines.driver import SERVER_DRIVER, Endpoint
 from provision.machines.state import ClusterState
 from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
@@ -229,7 +229,7 @@ def _save(
     cluster = Cluster.from_state(store, local_state)
     static_driver = StaticDriver()
     for name, record in machines.items():
-        if ClusterMachine(cluster, name).driver == static_driver.name:
+        if ClusterMachine(cluster, name).is_server:
             static_driver.remember(cluster.spec, name, record.spec.index, record.endpoint)
     cluster.save()
     keyless = [name for name, record in machines.items() if not record.endpoint.key_file]
@@ -247,11 +247,11 @@ def _as_servers(state: ClusterState) -> ClusterState:
     def as_server(node: DeclaredNode) -> DeclaredNode:
         options = _server_options(state.machines[node.name].endpoint)
         return dataclasses.replace(
-            node, driver=StaticDriver.name, options=options, inventory_variables=()
+            node, driver=SERVER_DRIVER, options=options, inventory_variables=()
         )
 
     servers = with_each_node(state, as_server)
-    return dataclasses.replace(servers, driver=StaticDriver.name, driver_options={})
+    return dataclasses.replace(servers, driver=SERVER_DRIVER, driver_options={})
 
 
 def _with_key(state: ClusterState, key: Path | None) -> ClusterState:

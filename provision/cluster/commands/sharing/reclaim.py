@@ -45,12 +45,11 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import autolock, expected_restarts
 from provision.cluster.swarm.install import configure
 from provision.errors import MachineError, Unreachable, UsageError
-from provision.machines.docker.driver import DockerDriver
-from provision.machines.driver import ClusterSpec, MachineSpec, Progress
+from provision.machines import discovery
+from provision.machines.driver import SERVER_DRIVER, Progress
 from provision.machines.releases import ALL_RELEASES, DEFAULT_RELEASE
 from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
-from provision.machines.vagrant.driver import VagrantDriver
 from provision.notices import Notice
 from provision.runner.events import Subscriber
 from provision.terminal import clean
@@ -295,10 +294,9 @@ def _find(
                 f"this workspace has a cluster '{store.name}' without {', '.join(unknown)}",
                 hint="set PROVISION_DIR to an empty folder to reclaim the cluster there",
             )
-        if state.driver != "docker":
-            return cluster, ""
-        return cluster, DockerDriver(state.driver_options).discover(store.name)[0]
-    driver, identity, specs, shared_names = _created_machines(store, options)
+        return cluster, discovery.recorded_identity(cluster.driver, store.name)
+    created = discovery.discover(store, options)
+    driver, specs, shared_names = created.driver, created.specs, created.shared_names
     if not specs and not servers:
         raise UsageError(
             f"found no machines of cluster '{store.name}'",
@@ -326,8 +324,8 @@ def _find(
     nodes[0] = dataclasses.replace(nodes[0], role="manager")
     declaration = Declaration(tuple(nodes), defaults, project.shape.get("subnet"))
     if not specs:
-        driver, options = "static", {}
-    return Cluster.declared(store, None, declaration, driver, options), identity
+        driver, options = SERVER_DRIVER, {}
+    return Cluster.declared(store, None, declaration, driver, options), created.identity
 
 
 def _without_rehearsed(
@@ -336,19 +334,6 @@ def _without_rehearsed(
     """Leave out the hosts of an inventory that has created machines. They must not be contacted."""
     inventories = {node.inventory for node in servers if node.inventory and node.name in machines}
     return [node for node in servers if node.inventory not in inventories]
-
-
-def _created_machines(
-    store: ClusterStore, options: Mapping[str, str]
-) -> tuple[str, str, list[MachineSpec], frozenset[str]]:
-    """Return the driver, the cluster's ID if it is known, the machines, and their shared names."""
-    if (store.directory / "vagrant").is_dir():  # Without this folder, VMs accept no new SSH key.
-        spec = ClusterSpec(store.name, store.directory, "", store.private_key)
-        return "vagrant", "", *VagrantDriver(options).discover(spec)
-    docker = DockerDriver(options)
-    if docker.check():
-        return "docker", "", [], frozenset()
-    return "docker", *docker.discover(store.name), docker.shared_names(store.name)
 
 
 def _declared_image(image: str | None) -> str | None:

@@ -64,8 +64,7 @@ def of_recreated_machines(
         if name not in surviving_disks:
             yield from _of_lost_data(survey, name, keeps_volumes=False)
             continue
-        driver = present.declaration.node(name).driver or present.driver.name
-        if driver == "docker":
+        if present.capabilities_of(name).uses_node_images:
             details = "its other files, including Consul's data, were lost with its container"
             yield Effect(Verb.KEEP, Kind.ALL, "volumes and images", name, details)
             yield from _of_lost_data(survey, name, keeps_volumes=True)

@@ -7,12 +7,9 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.model.declaration import Declaration
 from provision.errors import MachineError, UsageError
 from provision.machines import subnets
-from provision.machines.driver import INCOMPLETE
-from provision.machines.registry import choose_driver, get_driver
+from provision.machines.driver import INCOMPLETE, DiscardingDriver, adopts_servers
+from provision.machines.registry import choose_driver, driver_capabilities, get_driver
 from provision.machines.store import ClusterState, ClusterStore
-
-_SUBNET_DRIVERS = (None, "docker", "vagrant")
-"""The drivers that derive the address of a machine from its index. None selects one of them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,16 +43,14 @@ def select_driver(
         UsageError: another driver has created machines, or no driver works.
     """
     requested = None if driver == "auto" else driver
-    stored = state.driver if state else None
-    uses_subnet = (requested or stored) in _SUBNET_DRIVERS
-    if declaration.created_by_up and uses_subnet:
+    if declaration.created_by_up and _uses_subnet(state, requested, options):
         indexes = [node.index for node in declaration.created_by_up]
         subnets.require_addresses(declaration.subnet, indexes)
     if state is None:
         return _new_driver(declaration, requested, options)
     if state.machines:
         return _kept_driver(state, requested)
-    if state.driver == "static":
+    if adopts_servers(state.driver):
         return _new_driver(declaration, requested, options)
     # The state omits machines that failed to start, although they may hold data.
     previous = Cluster.from_state(store, state)
@@ -78,13 +73,19 @@ def select_driver(
 
 
 def remove_failed_attempt(cluster: Cluster) -> None:
-    """Remove the incomplete VMs of a cluster that has no finished machine, and their network."""
+    """Remove the remains of a cluster that has no finished machine, if they cannot hold data."""
     driver = get_driver(cluster.driver.name, cluster.driver_options)
-    if driver.name != "vagrant":  # the volumes of removed containers may hold data
-        return
-    for name in cluster.declaration.as_machines().names:
-        driver.destroy(cluster.spec, name)
-    driver.cleanup(cluster.spec)
+    if isinstance(driver, DiscardingDriver):
+        driver.discard_failed_attempt(cluster.spec, cluster.declaration.as_machines().names)
+
+
+def _uses_subnet(
+    state: ClusterState | None, requested: str | None, options: Mapping[str, str]
+) -> bool:
+    """Return whether the subnet limits the number of machines. `auto` assumes that it does."""
+    if state and requested in (None, state.driver):
+        return driver_capabilities(state.driver, state.driver_options).uses_subnet
+    return requested is None or driver_capabilities(requested, options).uses_subnet
 
 
 def _kept_driver(state: ClusterState, requested: str | None) -> DriverChoice:
@@ -99,7 +100,7 @@ def _kept_driver(state: ClusterState, requested: str | None) -> DriverChoice:
 def _new_driver(
     declaration: Declaration, requested: str | None, options: Mapping[str, str]
 ) -> DriverChoice:
-    if requested == "static" and declaration.created_by_up:
+    if adopts_servers(requested) and declaration.created_by_up:
         raise UsageError(
             "the static driver creates no machines",
             hint="run `provision up user@address ...` with existing servers",

@@ -20,6 +20,7 @@ from provision.cluster.commands.bake import (
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.steps.playbooks import PlaybookFailed
 from provision.cluster.survey.versions import CONSUL, DOCKER_SOURCE
+from provision.machines.registry import get_driver
 from provision.machines.store import ClusterStore
 from provision.resources import resource
 from tests.declarations import declared
@@ -68,7 +69,7 @@ def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
         return Baked(f"image-{len(bake_calls)}", is_new=True)
 
     monkeypatch.setattr(baking, "bake", bake)
-    driver: Any = SimpleNamespace(name="docker")
+    driver: Any = get_driver("docker", {})
     store = ClusterStore(tmp_path, "c")
     cluster = Cluster(
         store, declared(nodes=4, releases={2: "trixie"}, cluster="c"), driver, {}, None, {}
@@ -98,7 +99,7 @@ def test_nodes_get_the_plain_image_if_only_a_copied_role_cannot_be_baked(
 
     monkeypatch.setattr(baking, "bake", bake)
     cluster = static_cluster(tmp_path / "state", {})
-    cluster.driver = SimpleNamespace(name="docker")
+    cluster.driver = get_driver("docker", {})
     cluster.use_settings(ProjectFile(folder=tmp_path), None)
     specs, lines = cluster.declaration.specs(), []
 

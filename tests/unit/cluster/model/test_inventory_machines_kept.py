@@ -10,6 +10,7 @@ from provision.cluster.model.shape import Shape
 from provision.cluster.project.project_file import ProjectFile
 from provision.data import drill_cluster
 from provision.data.saved_cluster import request_for
+from provision.machines import discovery
 from provision.machines.store import ClusterStore
 from tests.declarations import declared
 
@@ -42,8 +43,8 @@ def test_a_restore_drill_has_numbered_nodes_without_the_inventory():
 
 
 def test_reclaim_takes_the_machines_and_none_of_the_real_hosts(tmp_path, monkeypatch):
-    created = "docker", "", DECLARATION.specs(), DECLARATION.shared_names
-    monkeypatch.setattr(reclaim, "_created_machines", lambda *_: created)
+    created = discovery.Discovered("docker", DECLARATION.specs(), DECLARATION.shared_names)
+    monkeypatch.setattr(discovery, "discover", lambda *_: created)
     hosts = [
         DeclaredNode(name, 0, "static", inventory="/production")
         for name in ("db1", "Web_1", "web2")

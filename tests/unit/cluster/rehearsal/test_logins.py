@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.connections import login_choice
 from provision.cluster.inventories import description
 from provision.cluster.rehearsal import logins, logins_program, logins_watch
 from provision.cluster.steps import playbooks
 from provision.errors import LoginRefused, PasswordWrong, Unreachable
 from provision.machines.docker.boot import parse_boot
-from provision.machines.driver import Endpoint
+from provision.machines.driver import Capabilities, Endpoint
+from provision.machines.static import StaticDriver
 from provision.transport.pool import SessionPool
 from tests.unit.cluster.inventories.conftest import project as project
 
@@ -71,7 +71,8 @@ def machine(monkeypatch):
     monkeypatch.setattr(logins_watch.network_host_names, "record", lambda *arguments: None)
     monkeypatch.setattr("getpass.getuser", lambda: "me")
     monkeypatch.setattr(description, "configured_login", description.written_login)
-    monkeypatch.setitem(login_choice._LOGINS, "static", ("root", "provision"))
+    capabilities = Capabilities(logins=("root", "provision"))
+    monkeypatch.setattr(StaticDriver, "capabilities", capabilities, raising=False)
     return machine
 
 

@@ -1,7 +1,6 @@
 """What the verdict says about simulated settings, and about failures that containers cause."""
 
 import json
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -9,7 +8,7 @@ import pytest
 from provision.access.nodes import Answer
 from provision.access.view import ClusterView
 from provision.cluster.rehearsal import simulation
-from provision.inventory.rehearsal import Rehearsal
+from provision.machines.registry import driver_capabilities
 
 SEEN = "roles see the virtualization type docker, for which many skip tasks"
 
@@ -21,7 +20,8 @@ class Machine(SimpleNamespace):
 def differences(driver: str = "docker", **answers: Answer) -> list[str]:
     nodes = [Machine(name=name) for name in answers]
     view = ClusterView(nodes, SimpleNamespace(run=lambda name, *_: answers[name]))
-    cluster = SimpleNamespace(nodes=nodes, view=lambda _: view, driver=SimpleNamespace(name=driver))
+    capabilities = driver_capabilities(driver, {})
+    cluster = SimpleNamespace(nodes=nodes, view=lambda _: view, capabilities=capabilities)
     return simulation.differences(cluster, None)
 
 
@@ -77,11 +77,8 @@ def test_vms_simulate_nothing() -> None:
         "/bin/sh: 1: udevadm: not found",
     ],
 )
-def test_a_limit_of_containers_points_to_vms(tmp_path: Path, failure: str) -> None:
-    rehearsal = Rehearsal(tmp_path, ())
-    assert "--up '--driver vagrant'" in simulation.reason(rehearsal, failure)
-    (tmp_path / "vagrant").mkdir()
-    assert simulation.reason(rehearsal, failure) is None
+def test_a_limit_of_containers_points_to_vms(failure: str) -> None:
+    assert "--up '--driver vagrant'" in simulation.reason(failure)
 
 
 @pytest.mark.parametrize(
@@ -93,5 +90,5 @@ def test_a_limit_of_containers_points_to_vms(tmp_path: Path, failure: str) -> No
         "mount: /mnt: must be superuser to use mount.",
     ],
 )
-def test_a_mistake_of_the_playbook_gets_no_hint(tmp_path: Path, failure: str) -> None:
-    assert simulation.reason(Rehearsal(tmp_path, ()), failure) is None
+def test_a_mistake_of_the_playbook_gets_no_hint(failure: str) -> None:
+    assert simulation.reason(failure) is None
