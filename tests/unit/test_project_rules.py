@@ -130,6 +130,81 @@ def test_only_text_of_this_machines_users_can_be_a_template() -> None:
     assert marking_files == MAY_CREATE_TEMPLATES
 
 
+MAY_COMPARE_DRIVERS = {
+    # These compare the names of Molecule's drivers.
+    "testing/molecule/images.py",
+    "testing/molecule/platforms.py",
+    # These do not ask for capabilities yet.
+    "cli/init.py",
+    "cli/machine/create.py",
+    "cli/testing/scenario_options.py",
+    "testing/changes/cache.py",
+    "testing/changes/measurement.py",
+    "testing/molecule/inventory.py",
+}
+DRIVER_NAME = re.compile(
+    r"'(docker|vagrant|static)'|SERVER_DRIVER|(Docker|Vagrant|Static)Driver\b(?!\()"
+)
+
+
+def compares_a_driver(source: str) -> bool:
+    """Return whether code tests a driver against a built-in one, or looks it up in a table."""
+    tree = ast.parse(source)
+    constants = {
+        ast.unparse(node.targets[0] if isinstance(node, ast.Assign) else node.target): node.value
+        for node in tree.body
+        if isinstance(node, ast.Assign | ast.AnnAssign) and node.value
+    }
+    for definition in tree.body:
+        for node in ast.walk(definition):
+            match node:
+                case ast.Compare() | ast.Subscript():
+                    parts = [node]
+                case ast.Call(ast.Name("isinstance") | ast.Attribute(attr="get" | "startswith")):
+                    parts = [node]
+                case ast.Match(subject, cases):
+                    parts = [subject, *(case.pattern for case in cases)]
+                case _:
+                    continue
+            names = [n.id for part in parts for n in ast.walk(part) if isinstance(n, ast.Name)]
+            parts += [constants[name] for name in names if name in constants]
+            text = " ".join(map(ast.unparse, parts))
+            # "docker" is also a program, and "static" a state of systemd's units.
+            is_about_drivers = "driver" in f"{getattr(definition, 'name', '')} {text}".lower()
+            if is_about_drivers and DRIVER_NAME.search(text):
+                return True
+    return False
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "cluster.driver.name == 'docker'",
+        "state.driver not in ('vagrant', None)",
+        "node.driver != SERVER_DRIVER",
+        "isinstance(main, StaticDriver)",
+        "USERS = {'docker': 'root'}\nUSERS.get(machine.driver)",
+        "match driver.name:\n case 'vagrant': pass",
+        "def choose_driver(name): return name == 'static'",
+    ],
+)
+def test_comparisons_with_a_driver_are_recognized(source: str) -> None:
+    assert compares_a_driver(source)
+
+
+def test_only_machines_compares_the_names_of_drivers() -> None:
+    """A driver of another package would silently take one branch. Ask for a capability instead."""
+    package = ROOT / "provision"
+    sources = {str(file.relative_to(package)): file.read_text() for file in package.rglob("*.py")}
+    comparing_files = {
+        name
+        for name, source in sources.items()
+        if not name.startswith("machines/") and "driver" in source.lower()
+        if DRIVER_NAME.search(source.replace('"', "'")) and compares_a_driver(source)
+    }
+    assert comparing_files == MAY_COMPARE_DRIVERS
+
+
 def test_no_file_names_a_package_mirror() -> None:
     """The project must work with the registries and mirrors that its users have configured."""
     tracked_files = subprocess.run(
