@@ -434,3 +434,19 @@ def test_only_a_running_server_that_the_others_miss_is_reconnected(
     assert value("condition", **state) == is_joined
     if is_joined:
         assert value("delegate", **state) == "n2"
+
+
+@pytest.mark.parametrize(
+    ("own_leader", "listed", "asked"),
+    [("", ["b", "c"], "c"), ("10.0.0.3:8300", ["b", "c"], "c"), ("", ["a", "b", "c"], None)],
+    ids=["isolated", "just removed", "member"],
+)
+def test_the_leader_reconnects_a_server_that_it_does_not_list(tmp_path, own_leader, listed, asked):
+    own = {"host": "a", "runs": True, "leader": own_leader, "leads": False, "servers": ["a"]}
+    leader = {"host": "c", "leader": "10.0.0.3:8300", "leads": True, "servers": listed}
+    (task,) = named_tasks("consul", "stage.yml", "Reconnect a server that has joined only itself")
+    show = {"debug": {"msg": task["delegate_to"]}, "vars": task["vars"], "when": task["when"]}
+    values = {"consul_status": own, "consul_statuses": [own, leader], "consul_is_server": True}
+    values |= {"consul_stage": 3, "consul_stages": [3]}
+    run = run_in_role(tmp_path, "consul", [show], extra_vars=values)
+    assert run.messages("a") == ([asked] if asked else [])

@@ -97,20 +97,25 @@
 
 # A server stops trying to join once it has reached itself, and the others never contact a member that they list as left.
 # Without a leader it cannot check tokens, so another agent has to ask. If that fails, the waits below report it.
+# Its own answer does not count, because a leader goes on contacting a removed server for a few seconds.
 - name: Reconnect a server that has joined only itself
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/join/{{ consul_status.address }}
     method: PUT
     headers: "{{ consul_headers }}"
     timeout: 30
-  delegate_to: "{{ consul_running | map(attribute='host') | first | default(inventory_hostname) }}"
+  vars:
+    consul_witness: >-
+      {{ (consul_running | selectattr('leads') | list + consul_running | rejectattr('host', 'equalto', inventory_hostname) | list)
+         | first | default({'host': inventory_hostname, 'servers': []}) }}
+  delegate_to: "{{ consul_witness.host }}"
   register: consul_reconnected
   changed_when: consul_reconnected.status | default(0) == 200
   failed_when: false
   when:
     - consul_is_server and consul_stage == consul_stages | first and not ansible_check_mode
-    - consul_status.runs and consul_status.leader | length == 0
-    - consul_running | length > 0 and inventory_hostname not in consul_running[0].servers
+    - consul_status.runs
+    - consul_witness.servers | length > 0 and inventory_hostname not in consul_witness.servers
 
 # A client needs its token when it starts, to get its certificate.
 - name: Create policies and tokens
