@@ -48,14 +48,20 @@ def _ask(view, path):
     return {"status": response.status, "body": body}
 
 
+def _is_noticed(view):
+    members = _ask(view, "/v1/agent/members")["body"]
+    health = _ask(view, "/v1/operator/autopilot/health")
+    is_dead = any(member["Status"] != consul.ALIVE for member in members)
+    return is_dead and health["status"] != 500 and health["body"]["FailureTolerance"] == 0
+
+
 def record(name):
     with SessionPool() as sessions:
         view = Cluster.open(workspace(name), name).view(sessions)
         states = {"healthy": {path: _ask(view, path) for path in PATHS}}
         view.run(view.nodes[2], "systemctl", "stop", "consul")
         try:
-            eventually(lambda: consul.members.findings(view))
-            eventually(lambda: _ask(view, "/v1/operator/autopilot/health")["status"] != 500)
+            eventually(lambda: _is_noticed(view))
             states["dead server"] = {path: _ask(view, path) for path in PATHS}
         finally:
             view.run(view.nodes[2], "systemctl", "start", "consul")

@@ -609,5 +609,8 @@ def test_the_checks_read_the_answers_of_a_real_consul(state, blamed):
     assert consul.leader.findings(view) == []
     for check in (consul.members, consul.encryption):
         assert {finding.node for finding in check.findings(view)} == blamed, check.name
-    for check in (consul.autopilot, consul.peers):  # They notice a dead server only later.
-        assert {finding.node for finding in check.findings(view)} <= blamed, check.name
+    # After the leader's death, autopilot counts no server as healthy for a while.
+    unhealthy = {finding.node for finding in consul.autopilot.findings(view)}
+    assert unhealthy >= blamed and bool(unhealthy) == bool(blamed)
+    # A dead server stays a raft peer until autopilot removes it.
+    assert {finding.node for finding in consul.peers.findings(view)} <= blamed
