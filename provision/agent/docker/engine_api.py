@@ -147,6 +147,10 @@ class Engine:
             return service_requests.send(path, body, query or {}, self.get, send)
         return send(body, query)
 
+    def malformed(self, reason: str) -> Exception:
+        """Return the error for an answer that a caller cannot read."""
+        return ModuleFailed(f"Docker Engine at {self.host}: {reason}")
+
     def raw(self, path: str, query: Optional[Query] = None) -> bytes:
         """Return the answer as bytes, for answers that are not JSON, such as a container's logs."""
         return self.fetch("GET", path, query)[1]

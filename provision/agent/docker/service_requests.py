@@ -13,15 +13,13 @@ from typing import Any, Callable, Dict, Mapping, Optional
 
 PATH = re.compile(r"/services/(create|[^/]+/update)")
 
-Spec = Mapping[str, Any]
-
 
 def send(
     path: str,
-    spec: Spec,
+    spec: Mapping[str, Any],
     query: Mapping[str, Any],
     get: Callable[[str], Any],
-    post: Callable[[Spec, Mapping[str, Any]], Any],
+    post: Callable[[Mapping[str, Any], Mapping[str, Any]], Any],
 ) -> Any:
     """Create, update or roll back a service. ``Engine.request`` sends every such request here.
 
@@ -50,7 +48,7 @@ def send(
     return post(spec, query)
 
 
-def _completed(spec: Spec, current: Optional[Spec]) -> Dict[str, Any]:
+def _completed(spec: Mapping[str, Any], current: Optional[Mapping[str, Any]]) -> Dict[str, Any]:
     """Return a specification with all structures.
 
     An update keeps the current spelling of an empty one, because any difference outside the
@@ -70,11 +68,11 @@ def _completed(spec: Spec, current: Optional[Spec]) -> Dict[str, Any]:
     return result
 
 
-def _lacks_placement(spec: Spec) -> bool:
+def _lacks_placement(spec: Mapping[str, Any]) -> bool:
     return spec["TaskTemplate"].get("Placement") is None
 
 
-def _would_crash_rollback(current: Spec, spec: Spec) -> bool:
+def _would_crash_rollback(current: Mapping[str, Any], spec: Mapping[str, Any]) -> bool:
     """Return whether Swarm's own rollback of an update could remove only the placement."""
     is_job = any(mode.endswith("Job") for mode in current["Mode"])  # Each update runs it again.
     old, new = (_settings(s["TaskTemplate"].get("ContainerSpec")) or {} for s in (current, spec))

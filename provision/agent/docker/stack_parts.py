@@ -112,7 +112,7 @@ class Parts:
                     raise
             time.sleep(0.3)
 
-    def resolve(self, spec: Dict[str, Any]) -> Dict[str, Any]:
+    def resolve(self, spec: Mapping[str, Any]) -> Dict[str, Any]:
         """Return a service's Spec with IDs instead of names."""
         task = dict(spec["TaskTemplate"])
         container_spec = dict(task["ContainerSpec"])

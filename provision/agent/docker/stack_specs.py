@@ -69,7 +69,7 @@ def differences(current_spec: Mapping[str, Any], requested_spec: Mapping[str, An
     }
 
 
-def keep_earlier_sources(current: Mapping[str, Any], requested: Dict[str, Any]) -> List[str]:
+def keep_earlier_sources(current: Mapping[str, Any], requested: Mapping[str, Any]) -> List[str]:
     """Keep the folders that an earlier release mounted in the requested Spec. Return warnings."""
     mounted = {mount["Target"]: mount.get("Source") for mount in _mounts(current)}
     rule = "relative paths start at the folder of the first Compose file"
