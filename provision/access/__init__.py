@@ -2,5 +2,6 @@
 
 ``nodes`` defines the requests that ``agent_nodes`` sends over SSH, and ``view`` turns failures
 into ``findings``. ``snapshot``, ``swarm`` and ``homes`` read the state of nodes and of the swarm.
-``swarm_reader`` sends every request for the swarm's services, nodes and tasks.
+``swarm_reader`` sends every request for the swarm's services, nodes and tasks, and ``shapes``
+checks the answers.
 """

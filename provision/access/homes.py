@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from typing import Any, Self
+from typing import Self
 
 from provision.access import repairs
 from provision.access.swarm import RESTART_LABEL, answering_manager, container_of, node_name
@@ -24,6 +24,20 @@ from provision.agent.cluster.disk_notes import LATER_VERSION
 from provision.agent.cluster.open_files import hidden_from
 from provision.agent.cluster.survey.stored import may_hold_data
 from provision.agent.docker.engine_api import Engine
+from provision.docker_types import (
+    MountSpec,
+    Row,
+    Service,
+    ServiceSpec,
+    Task,
+    TaskSpec,
+    container,
+    mount_list,
+    service_labels,
+    set_label,
+)
+from provision.docker_types import constraints as constraints
+from provision.docker_types import replicas as replicas
 from provision.errors import DataError, ProvisionError
 from provision.terminal import clean
 
@@ -48,8 +62,6 @@ Its value is JSON that maps each such volume to the result of ``volume_source``.
 FROZEN = "provision.frozen-data"
 """The label of a service that now only reads data which it has written. It lists them as JSON."""
 
-Spec = Mapping[str, Any]
-
 
 def label(service: str) -> str:
     """Return the label of the node that is a service's home."""
@@ -65,24 +77,14 @@ def is_constraint(text: object) -> bool:
     return str(text).startswith(f"node.labels.{RECORD}.")
 
 
-def constraints(spec: Spec) -> list[str]:
-    return list((spec["TaskTemplate"].get("Placement") or {}).get("Constraints") or ())
-
-
-def has_home(spec: Spec) -> bool:
+def has_home(spec: ServiceSpec) -> bool:
     return constraint(spec["Name"]) in constraints(spec)
 
 
-def replicas(spec: Spec) -> int | None:
-    """Return the number of replicas, or None for global services and jobs."""
-    replicated = spec["Mode"].get("Replicated")
-    return None if replicated is None else int(replicated.get("Replicas", 1))
-
-
-def setting(spec: Spec, name: str) -> str:
+def setting(spec: ServiceSpec, name: str) -> str:
     """Return a label of a service or of its containers, or ""."""
-    container = spec["TaskTemplate"].get("ContainerSpec") or {}
-    return str({**(container.get("Labels") or {}), **(spec.get("Labels") or {})}.get(name, ""))
+    container_labels = container(spec).get("Labels") or {}
+    return (container_labels | service_labels(spec)).get(name, "")
 
 
 def volume_source(name: str, driver: str | None, options: Mapping[str, str] | None) -> str:
@@ -92,22 +94,22 @@ def volume_source(name: str, driver: str | None, options: Mapping[str, str] | No
     return kinds.bound_folder(driver, options) or name
 
 
-def driver_of(mount: Spec) -> tuple[str, Mapping[str, str]]:
+def driver_of(mount: MountSpec) -> tuple[str, Mapping[str, str]]:
     """Return the driver and the options with which a mount creates its volume."""
     driver = (mount.get("VolumeOptions") or {}).get("DriverConfig") or {}
     return driver.get("Name") or "local", driver.get("Options") or {}
 
 
-def labels_of(mount: Spec) -> Mapping[str, str]:
+def labels_of(mount: MountSpec) -> Mapping[str, str]:
     return (mount.get("VolumeOptions") or {}).get("Labels") or {}
 
 
-def declared_kind(mount: Spec) -> str:
+def declared_kind(mount: MountSpec) -> str:
     """Return the kind of source that a mount asks for; see ``agent.cluster.sources``."""
     return kinds.kind_of_volume(*driver_of(mount))
 
 
-def declared_source(mount: Spec) -> str:
+def declared_source(mount: MountSpec) -> str:
     """Return the volume or path that a mount asks for, or "" if it is anonymous or remote."""
     return volume_source(mount.get("Source") or "", *driver_of(mount))
 
@@ -117,46 +119,46 @@ def says_disposable(labels: Mapping[str, str]) -> bool:
     return labels.get(SETTING) == DISPOSABLE
 
 
-def is_disposable(spec: Spec, mount: Spec | None = None) -> bool:
+def is_disposable(spec: ServiceSpec, mount: MountSpec | None = None) -> bool:
     """Return whether a service gives up all its data, or at least that of one of its mounts."""
     return setting(spec, SETTING) == DISPOSABLE or says_disposable(labels_of(mount or {}))
 
 
-def kept_sources(spec: Spec) -> dict[str, str]:
+def kept_sources(spec: ServiceSpec) -> dict[str, str]:
     with suppress(ValueError, LookupError, TypeError):
-        return dict(json.loads(spec["Labels"][KEPT_SOURCES]))
+        return dict(json.loads(service_labels(spec)[KEPT_SOURCES]))
     return {}
 
 
-def frozen(spec: Spec) -> list[str]:
+def frozen(spec: ServiceSpec) -> list[str]:
     """Return the sources that still count as a service's data, although it only reads them."""
     with suppress(ValueError, LookupError, TypeError):
-        return list(json.loads(spec["Labels"][FROZEN]))
+        return list(json.loads(service_labels(spec)[FROZEN]))
     return []
 
 
-def keep_sources(spec: dict[str, Any], sources: Mapping[str, str]) -> None:
+def keep_sources(spec: ServiceSpec, sources: Mapping[str, str]) -> None:
     """Set or remove a service's label ``KEPT_SOURCES``."""
     if sources:
-        spec.setdefault("Labels", {})[KEPT_SOURCES] = json.dumps(sources, sort_keys=True)
+        set_label(spec, KEPT_SOURCES, json.dumps(sources, sort_keys=True))
     else:
-        (spec.get("Labels") or {}).pop(KEPT_SOURCES, None)
+        service_labels(spec).pop(KEPT_SOURCES, None)
 
 
-def real_source(spec: Spec, mount: Spec) -> str:
+def real_source(spec: ServiceSpec, mount: MountSpec) -> str:
     """Return what a mount leads to. Docker ignores its options for a volume that exists."""
     is_shared = labels_of(mount).get(SETTING) == SHARED and declared_kind(mount) == kinds.DEVICE
     declared = "" if is_shared else declared_source(mount)
     return kept_sources(spec).get(mount.get("Source") or "", declared)
 
 
-def data_of(spec: Spec, *, disposable: bool = False) -> dict[str, dict[str, str]]:
+def data_of(spec: ServiceSpec, *, disposable: bool = False) -> dict[str, dict[str, str]]:
     """Return the volumes and paths to which a service writes data, with the volumes' labels.
 
     The labels include a volume's options, so that every step which creates it can apply them.
     """
     data = {}
-    for mount in (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ():
+    for mount in mount_list(spec):
         source = re.sub(r"{{\s*\.Task\.Slot\s*}}", "1", real_source(spec, mount))
         source = re.sub(r"{{\s*\.Service\.Name\s*}}", spec["Name"], source)
         is_given_up = not disposable and is_disposable(spec, mount)
@@ -169,22 +171,21 @@ def data_of(spec: Spec, *, disposable: bool = False) -> dict[str, dict[str, str]
     }
 
 
-def exclusive_data(spec: Spec) -> list[str]:
+def exclusive_data(spec: ServiceSpec) -> list[str]:
     """Return the data to which all replicas on a node would write, and that no label shares."""
     if setting(spec, SETTING) == SHARED:
         return []
-    container = spec["TaskTemplate"].get("ContainerSpec") or {}
     common = []
-    for mount in container.get("Mounts") or ():
+    for mount in mount_list(spec):
         is_per_replica = ".Task." in real_source(spec, mount)
         is_shared = labels_of(mount).get(SETTING) == SHARED
         if not (mount.get("ReadOnly") or is_per_replica or is_shared):
             common.append(mount)
-    template = {"ContainerSpec": {**container, "Mounts": common}}
+    template: TaskSpec = {"ContainerSpec": {**container(spec), "Mounts": common}}
     return list(data_of({**spec, "TaskTemplate": template}))
 
 
-def _labels_with_options(spec: Spec, mount: Spec) -> dict[str, str]:
+def _labels_with_options(spec: ServiceSpec, mount: MountSpec) -> dict[str, str]:
     labels = dict(labels_of(mount))
     driver, options = driver_of(mount)
     has_other_options = mount.get("Source") in kept_sources(spec)
@@ -193,7 +194,7 @@ def _labels_with_options(spec: Spec, mount: Spec) -> dict[str, str]:
     return labels
 
 
-def declared_options(specs: Iterable[Spec]) -> dict[str, Mapping[str, str]]:
+def declared_options(specs: Iterable[ServiceSpec]) -> dict[str, Mapping[str, str]]:
     """Return the options of the volumes with data that services would create, by name."""
     return {
         source: json.loads(labels[OPTIONS])
@@ -203,10 +204,9 @@ def declared_options(specs: Iterable[Spec]) -> dict[str, Mapping[str, str]]:
     }
 
 
-def read_only(spec: Spec) -> list[str]:
+def read_only(spec: ServiceSpec) -> list[str]:
     """Return the volumes and paths that a service only reads."""
-    mounts = (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ()
-    named = [mount for mount in mounts if mount.get("ReadOnly") and mount.get("Source")]
+    named = [mount for mount in mount_list(spec) if mount.get("ReadOnly") and mount.get("Source")]
     sources = (real_source(spec, mount) or mount["Source"] for mount in named)
     return list(filter(may_hold_data, sources))
 
@@ -392,16 +392,16 @@ class Layout:
     """
 
     records: Mapping[str, Home]
-    specs: Mapping[str, Spec]
-    entries: Sequence[tuple[str, Spec]]
+    specs: Mapping[str, ServiceSpec]
+    entries: Sequence[tuple[str, Row]]
 
     @classmethod
     def of(
         cls,
         nodes: Sequence[Node],
-        services: Sequence[Spec],
-        members: Sequence[Spec],
-        configs: Sequence[Spec],
+        services: Sequence[Service],
+        members: Sequence[Row],
+        configs: Sequence[Row],
     ) -> Layout:
         """Return the homes that the rows of a manager's answers describe."""
         specs = {row["Spec"]["Name"]: row["Spec"] for row in services}
@@ -417,7 +417,7 @@ class Layout:
                 records[fields["service"]] = Home(*(fields[key] for key in Home.__slots__))
         return homes.with_specs(specs)
 
-    def with_specs(self, specs: Mapping[str, Spec]) -> Layout:
+    def with_specs(self, specs: Mapping[str, ServiceSpec]) -> Layout:
         """Return the layout in which each home has the data that its service mounts now."""
         records = dict(self.records)
         for home in self.in_use():  # A rollback or `docker` may have changed the mounts.
@@ -431,14 +431,14 @@ class Layout:
     def in_use(self) -> list[Home]:
         return [self.records[name] for name in sorted(self.specs) if has_home(self.specs[name])]
 
-    def labeled(self, service: str) -> list[tuple[str, Spec]]:
+    def labeled(self, service: str) -> list[tuple[str, Row]]:
         return [
             (n, row)
             for n, row in self.entries
             if label(service) in (row["Spec"].get("Labels") or {})
         ]
 
-    def node_of_latest(self, tasks: Sequence[Spec]) -> str:
+    def node_of_latest(self, tasks: Sequence[Task]) -> str:
         """Return the node that has the newest container of some tasks, or ""."""
         started = [t for t in tasks if container_of(t)]
         identity = max(started, key=lambda task: task["CreatedAt"])["NodeID"] if started else ""

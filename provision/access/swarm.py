@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from provision.access import repairs
-from provision.access.swarm_reader import Row, SwarmNode, SwarmReader, SwarmTask, rows_of
+from provision.access.swarm_reader import SwarmNode, SwarmReader, SwarmTask, rows_of
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.cluster.survey.tasks import ENDED_STATES as ENDED_STATES
+from provision.docker_types import Row, Task
 from provision.errors import UsageError
 
 _UNAVAILABLE_REASONS = {
@@ -183,7 +184,7 @@ def member(view: ClusterView, manager: Node, name: str) -> Member:
     )
 
 
-def tasks(view: ClusterView, manager: Node, **filters: str) -> list[Row]:
+def tasks(view: ClusterView, manager: Node, **filters: str) -> list[Task]:
     """Return tasks as JSON objects of the Engine's API. Raises NoAnswer.
 
     Parameters:
@@ -193,12 +194,12 @@ def tasks(view: ClusterView, manager: Node, **filters: str) -> list[Row]:
     return rows_of(reader.tasks({name: [value] for name, value in filters.items()}))
 
 
-def active(all_tasks: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+def active(all_tasks: Sequence[Row]) -> list[Row]:
     """Return the tasks that are running or about to run."""
     return [task for task in all_tasks if SwarmTask(task).state not in ENDED_STATES]
 
 
-def container_of(task: Mapping[str, Any]) -> str:
+def container_of(task: Row) -> str:
     """Return the ID of a task's container, or "" if it has none."""
     return SwarmTask(task).container_id
 

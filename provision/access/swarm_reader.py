@@ -1,32 +1,42 @@
 """Read the swarm's services, nodes and tasks from the Engine of a manager.
 
-The controller sends these requests only from here, one per method. A record reads a field when it
-is asked for, so a row that lacks a field fails only the code that needs it.
-https://docs.docker.com/reference/api/engine/ describes the rows.
+The controller sends these requests only from here, one per method. Services and tasks are checked
+against ``provision.docker_types`` as they arrive.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, cast
+from typing import cast
 
+from provision.access.shapes import mismatch
 from provision.agent.docker.engine_api import Engine, segment
-
-Row = Mapping[str, Any]
-"""A JSON object of the Engine's API."""
+from provision.docker_types import (
+    PortConfig,
+    Row,
+    Service,
+    ServiceSpec,
+    Task,
+    TaskSpec,
+    TaskStatus,
+    image_of,
+    restart_condition,
+    service_labels,
+)
+lazy from provision.agent.docker.stack_parts import stack_objects
 
 Filters = Mapping[str, Sequence[str]]
 """Filters of the Engine's API, such as ``{"service": ["web"]}``."""
 
 
 @dataclass(frozen=True)
-class Record:
+class Record[Entry: Row]:
     """An object of the swarm.
 
     Parameters:
         row: the Engine's answer, for code that passes it on.
     """
 
-    row: Row
+    row: Entry
 
     @property
     def id(self) -> str:
@@ -41,44 +51,39 @@ class Record:
     def updated_at(self) -> str:
         return str(self.row["UpdatedAt"])
 
-    @property
-    def spec(self) -> dict[str, Any]:
-        """Return the object's ``Spec``, not a copy. That of a task is a ``TaskTemplate``."""
-        return cast("dict[str, Any]", self.row["Spec"])
 
-
-class SwarmService(Record):
+class SwarmService(Record[Service]):
     """An entry of the Engine's ``/services``."""
 
     @property
+    def spec(self) -> ServiceSpec:
+        """Return its ``Spec``, not a copy."""
+        return self.row["Spec"]
+
+    @property
     def name(self) -> str:
-        return cast(str, self.spec["Name"])
+        return self.spec["Name"]
 
     @property
     def labels(self) -> Mapping[str, str]:
-        return self.spec.get("Labels") or {}
+        return service_labels(self.spec)
 
     @property
-    def task_template(self) -> dict[str, Any]:
-        return cast("dict[str, Any]", self.spec["TaskTemplate"])
+    def task_template(self) -> TaskSpec:
+        return self.spec["TaskTemplate"]
 
     @property
     def image(self) -> str:
-        """Return the image of its containers, or "" if it runs none."""
-        container = self.task_template.get("ContainerSpec") or {}
-        return cast(str, container.get("Image", ""))
+        return image_of(self.spec)
 
     @property
     def restart_condition(self) -> str:
-        """Return ``any``, ``on-failure`` or ``none``, or "" if the Spec names no condition."""
-        policy = self.task_template.get("RestartPolicy") or {}
-        return cast(str, policy.get("Condition", ""))
+        return restart_condition(self.spec)
 
     @property
-    def ports(self) -> Sequence[Row]:
+    def ports(self) -> Sequence[PortConfig]:
         """Return its ports, with the numbers that the swarm has assigned."""
-        endpoint = self.row.get("Endpoint") or {}
-        return endpoint.get("Ports") or ()
+        return self.row.get("Endpoint", {}).get("Ports") or ()
 
     @property
     def task_counts(self) -> Mapping[str, int]:
@@ -91,12 +96,15 @@ class SwarmService(Record):
     @property
     def update_state(self) -> str:
         """Return the state of its latest update, or "" if there was none."""
-        update = self.row.get("UpdateStatus") or {}
-        return cast(str, update.get("State", ""))
+        return self.row.get("UpdateStatus", {}).get("State", "")
 
 
-class SwarmNode(Record):
+class SwarmNode(Record[Row]):
     """An entry of the Engine's ``/nodes``."""
+
+    @property
+    def spec(self) -> Row:
+        return cast(Row, self.row["Spec"])
 
     @property
     def host_name(self) -> str:
@@ -174,12 +182,19 @@ class SwarmNode(Record):
         return self.row.get("ManagerStatus") or {}
 
 
-class SwarmTask(Record):
-    """An entry of the Engine's ``/tasks``."""
+class SwarmTask(Record[Task]):
+    """An entry of the Engine's ``/tasks``, also one that the agent's code has returned."""
+
+    def __init__(self, row: Row) -> None:
+        super().__init__(cast(Task, row))
+
+    @property
+    def spec(self) -> TaskSpec:
+        return self.row["Spec"]
 
     @property
     def service_id(self) -> str:
-        return cast(str, self.row.get("ServiceID", ""))
+        return self.row.get("ServiceID", "")
 
     @property
     def node_id(self) -> str | None:
@@ -193,16 +208,16 @@ class SwarmTask(Record):
 
     @property
     def desired_state(self) -> str:
-        return cast(str, self.row["DesiredState"])
+        return self.row["DesiredState"]
 
     @property
-    def status(self) -> Row:
+    def status(self) -> TaskStatus:
         """Return what its node has last reported."""
-        return cast(Row, self.row["Status"])
+        return self.row["Status"]
 
     @property
     def state(self) -> str:
-        return cast(str, self.status["State"])
+        return self.status["State"]
 
     @property
     def is_running(self) -> bool:
@@ -222,19 +237,24 @@ class SwarmTask(Record):
     @property
     def container_id(self) -> str:
         """Return the ID of its container, or "" if it has none."""
-        container = self.status.get("ContainerStatus") or {}
-        return container.get("ContainerID") or ""
+        return self.status.get("ContainerStatus", {}).get("ContainerID", "")
 
     @property
-    def host_ports(self) -> Sequence[Row]:
+    def host_ports(self) -> Sequence[PortConfig]:
         """Return the ports that it publishes on its node."""
-        port_status = self.status.get("PortStatus") or {}
-        return port_status.get("Ports") or ()
+        return self.status.get("PortStatus", {}).get("Ports") or ()
 
 
-def rows_of(records: Iterable[Record]) -> list[Row]:
+def rows_of[Entry: Row](records: Iterable[Record[Entry]]) -> list[Entry]:
     """Return the Engine's own rows, for snapshots and for code that the agent shares."""
     return [record.row for record in records]
+
+
+def checked[Answer](engine: Engine, path: str, shape: type[Answer], answer: object) -> Answer:
+    """Return an Engine's answer if it fits a type. Otherwise, fail as its other requests do."""
+    if problem := mismatch(shape, answer):
+        raise engine.malformed(f"its answer to GET {path} cannot be read: {problem}")
+    return cast(Answer, answer)
 
 
 class SwarmReader:
@@ -251,20 +271,28 @@ class SwarmReader:
         Parameters:
             status: let the manager count their tasks, for ``task_counts``.
         """
-        return [SwarmService(row) for row in self._list("/services", filters, status=status)]
+        rows = self._list("/services", list[Service], filters, status=status)
+        return [SwarmService(row) for row in rows]
+
+    def stack_services(self, stack: str) -> list[Service]:
+        """Return the rows of a stack's services."""
+        rows = stack_objects(self._engine, "services", stack)
+        return checked(self._engine, "/services", list[Service], rows)
 
     def service(self, name: str) -> SwarmService:
         """Return the service with a name or ID."""
-        return SwarmService(self._engine.get(f"/services/{segment(name)}"))
+        path = f"/services/{segment(name)}"
+        return SwarmService(checked(self._engine, path, Service, self._engine.get(path)))
 
     def find_service(self, name: str) -> SwarmService | None:
         """Return the service with a name or ID, or None if there is none."""
-        row = self._engine.find(f"/services/{segment(name)}")
-        return None if row is None else SwarmService(row)
+        path = f"/services/{segment(name)}"
+        row = self._engine.find(path)
+        return None if row is None else SwarmService(checked(self._engine, path, Service, row))
 
     def nodes(self) -> list[SwarmNode]:
         """Return the nodes, including those that are down."""
-        return [SwarmNode(row) for row in self._list("/nodes")]
+        return [SwarmNode(row) for row in self._list("/nodes", list[dict[str, object]])]
 
     def node(self, identity: str) -> SwarmNode:
         """Return the node with an ID."""
@@ -272,14 +300,14 @@ class SwarmReader:
 
     def tasks(self, filters: Filters | None = None) -> list[SwarmTask]:
         """Return the tasks, including those that have ended."""
-        return [SwarmTask(row) for row in self._list("/tasks", filters)]
+        return [SwarmTask(row) for row in self._list("/tasks", list[Task], filters)]
 
-    def _list(
-        self, path: str, filters: Filters | None = None, *, status: bool = False
-    ) -> list[Row]:
+    def _list[Rows](
+        self, path: str, shape: type[Rows], filters: Filters | None = None, *, status: bool = False
+    ) -> Rows:
         query: dict[str, object] = {}
         if filters is not None:
             query["filters"] = filters
         if status:
             query["status"] = True
-        return cast("list[Row]", self._engine.get(path, query or None))
+        return checked(self._engine, path, shape, self._engine.get(path, query or None))

@@ -1,17 +1,15 @@
 """Tell from a service's tasks whether it was stopped, or keeps crashing."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import datetime
 from itertools import pairwise, takewhile
-from typing import Any
 
 from provision.access.swarm import answering_manager, container_of, info_of, members
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.cluster import health
-
-Task = Mapping[str, Any]
+from provision.docker_types import Task
 
 CRASHES = 3
 """The number of crashes in a row that make a loop. Docker keeps five tasks per replica."""

@@ -5,7 +5,7 @@ import shlex
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, cast
 
 from provision import grouping
 from provision.access.consul_tokens import ConsulTokens
@@ -19,6 +19,7 @@ from provision.access.nodes import (
     Node,
     Nodes,
 )
+from provision.access.shapes import mismatch
 from provision.agent.docker.engine_api import Body, Engine, Query, query_string
 from provision.agent.web.http_request import CONNECTION_REFUSED, TIMED_OUT
 from provision.threads import ThreadPool
@@ -26,7 +27,7 @@ from provision.threads import ThreadPool
 __all__ = [
     "CLUSTER", "CONNECTION_REFUSED", "HTTP_TIMEOUT", "NO_CONSUL_LEADER", "NO_SWARM_LEADER",
     "TIMED_OUT", "UNREACHABLE", "Answer", "ClusterView", "Finding", "HttpRequest", "HttpResponse",
-    "NoAnswer", "Node", "Nodes",
+    "NoAnswer", "Node", "Nodes", "checked_answer",
 ]  # fmt: skip
 
 _GET_RESPONSE = "get an HTTP response"
@@ -246,6 +247,16 @@ class _SessionEngine(Engine):
         else:
             text = self._view.http(self._node, request, action=self._action)
         return "application/json", text.encode(errors="replace")
+
+    def malformed(self, reason: str) -> NoAnswer:
+        return NoAnswer.for_action(self._action, self._node, reason)
+
+
+def checked_answer[Result](node: Node, action: str, shape: type[Result], answer: object) -> Result:
+    """Return a node's answer if it fits a type. Raises NoAnswer."""
+    if problem := mismatch(shape, answer):
+        raise NoAnswer.for_action(action, node, f"its answer cannot be read: {problem}")
+    return cast(Result, answer)
 
 
 def _output(answer: Answer, node: Node, action: str) -> str:

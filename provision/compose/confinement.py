@@ -8,13 +8,13 @@ https://docs.docker.com/reference/api/engine/ (ContainerSpec.Privileges)
 
 import copy
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.objections import Objection, Unfollowed
 from provision.compose.section import Section, without_none
+from provision.docker_types import ServiceSpec, container, service_labels
 from provision.errors import DataError
 
 _NO_SETTING = "a swarm has no such setting"
@@ -62,24 +62,23 @@ class Confinement:
         """Return the keys of the Compose file that ``apply`` follows."""
         return ["network_mode"] * self.is_isolated + ["security_opt"] * bool(self.privileges)
 
-    def apply(self, spec: Mapping[str, Any]) -> tuple[dict[str, Any], list[dict[str, Any]]]:
+    def apply(self, spec: ServiceSpec) -> tuple[ServiceSpec, list[dict[str, Any]]]:
         """Return a confined Spec, and the networks that it needs besides those of its stack."""
-        confined = copy.deepcopy(dict(spec))
-        task = confined["TaskTemplate"]
+        confined = copy.deepcopy(spec)
         if self.privileges:
-            task["ContainerSpec"]["Privileges"] = copy.deepcopy(self.privileges)
+            container(confined)["Privileges"] = copy.deepcopy(self.privileges)
         if not self.is_isolated:
             return confined, []
         # A service cannot join the network none, and without any network it gets Docker's bridge.
         suffix = "-none"
         name = spec["Name"][: _MAX_NETWORK_NAME - len(suffix)] + suffix
-        task["Networks"] = [{"Target": name}]
+        confined["TaskTemplate"]["Networks"] = [{"Target": name}]
         body = {
             "Name": name,
             "CheckDuplicate": True,
             "Driver": "overlay",
             "Internal": True,
-            "Labels": {STACK_LABEL: spec["Labels"][STACK_LABEL]},
+            "Labels": {STACK_LABEL: service_labels(spec)[STACK_LABEL]},
         }
         return confined, [{"name": name, "body": body}]
 

@@ -17,6 +17,7 @@ from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
 from provision.compose.stack import Stack
 from provision.compose.swarm_rules import check_service
+from provision.docker_types import Service, declared_ports
 from provision.errors import DataError
 
 _DNS_NAME = re.compile(r"[a-zA-Z0-9]([a-zA-Z0-9_-]*[a-zA-Z0-9])?")
@@ -31,7 +32,7 @@ Rows = Sequence[Mapping[str, Any]]
 class SwarmObjects:
     """The objects of a swarm, in the format of the Engine's API."""
 
-    services: Rows = ()
+    services: Sequence[Service] = ()
     networks: Rows = ()
     secrets: Rows = ()
     configs: Rows = ()
@@ -64,7 +65,7 @@ def _with_sections(stack: Stack, kind: str) -> Iterator[tuple[dict[str, Any], Se
     return zip(stack.data()[kind], stack.sections[kind], strict=False)
 
 
-def _check_service_names(stack: Stack, services: Rows) -> None:
+def _check_service_names(stack: Stack, services: Sequence[Service]) -> None:
     own = {row["Spec"]["Name"] for row in services if _stack_of(row) == stack.name}
     taken = {row["Spec"]["Name"].lower(): row["Spec"]["Name"] for row in services}
     for spec, section in _with_sections(stack, "services"):
@@ -101,9 +102,9 @@ def _claim_name(
     raise DataError(f"{section.name}: the name '{name}' {problem}", at=section.at, hint=hint)
 
 
-def _check_ports(stack: Stack, services: Rows) -> None:
+def _check_ports(stack: Stack, services: Sequence[Service]) -> None:
     """Follow the deployment, which changes the services in the order of the files."""
-    requested = {spec["Name"]: spec["EndpointSpec"].get("Ports", []) for spec in stack.services}
+    requested = {spec["Name"]: declared_ports(spec) for spec in stack.services}
     owners = {row["Spec"]["Name"]: _stack_of(row) for row in services}
     published = {
         row["Spec"]["Name"]: [

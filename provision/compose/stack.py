@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.confidential import Confidential
@@ -15,6 +15,7 @@ from provision.compose.objections import OBJECTIONS_KEY, Objection
 from provision.compose.section import Section, without_none
 from provision.compose.service import service_spec
 from provision.compose.sources import Source
+from provision.docker_types import ServiceSpec
 from provision.errors import DataError, UsageError
 
 _NAME = re.compile(r"^[a-zA-Z0-9][a-zA-Z0-9_.-]*$")
@@ -44,7 +45,7 @@ class Stack:
     networks: list[dict[str, Any]]
     secrets: list[dict[str, Any]] = field(repr=False)
     configs: list[dict[str, Any]] = field(repr=False)
-    services: list[dict[str, Any]]
+    services: list[ServiceSpec]
     warnings: list[str]
     sections: Mapping[str, Sequence[Section]] = field(
         default_factory=dict, repr=False, compare=False
@@ -91,8 +92,8 @@ class DotenvEffect:
     """The Specs of a project by name, with and without its files of variables."""
 
     files: Sequence[str]
-    with_file: Mapping[str, Mapping[str, Any]]
-    without_file: Mapping[str, Mapping[str, Any]]
+    with_file: Mapping[str, ServiceSpec]
+    without_file: Mapping[str, ServiceSpec]
 
 
 def load_stack(name: str, sources: Sequence[Source], variables: Mapping[str, str]) -> Stack:
@@ -128,13 +129,13 @@ def stack_of(name: str, document: Document, mistakes: Mistakes | None = None) ->
     document.confidential.add_public(name)
     names = Names(name, parts)
     mistakes, networks = mistakes or Mistakes(stops=True), []
-    services: list[dict[str, Any]] = []
+    services: list[ServiceSpec] = []
     objections: dict[str, list[Objection]] = {}
     confinements = {}
     for key, section in parts["services"].sections():
         count = len(services)
         with mistakes.collect():
-            services.append(service_spec(section, key, names, warnings))
+            services.append(cast(ServiceSpec, service_spec(section, key, names, warnings)))
             confinement = read_confinement(section, warnings)
             if confinement.keys:
                 confinements[f"{name}_{key}"] = confinement

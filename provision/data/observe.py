@@ -27,6 +27,7 @@ from provision.data.snapshot import (
     included_targets,
     source_of,
 )
+from provision.docker_types import MountSpec, ServiceSpec, replicas
 from provision.errors import DataError, ProvisionError
 from provision.stacks.observe import has_files, read_container
 from provision.stacks.planning.volumes import holds_data, is_above_data, kept_name
@@ -34,7 +35,6 @@ from provision.stacks.releases import Releases
 from provision.stacks.snapshot import Container, Mount
 from provision.stacks.specs import (
     SCRATCH,
-    Row,
     is_disposable,
     is_external,
     is_within,
@@ -138,7 +138,7 @@ def _with_real_options(snapshot: DataSnapshot) -> DataSnapshot:
             nodes = {snapshot.layout.records[name].node}
         corrections = list(_real_mounts(snapshot, spec, nodes))
         if corrections:
-            specs[name] = with_mounts(copy.deepcopy(dict(spec)), [s.mount for s in corrections])
+            specs[name] = with_mounts(copy.deepcopy(spec), [s.mount for s in corrections])
             steps.setdefault(name, []).extend(corrections)
     if specs == snapshot.specs:
         return snapshot
@@ -146,7 +146,7 @@ def _with_real_options(snapshot: DataSnapshot) -> DataSnapshot:
 
 
 def _real_mounts(
-    snapshot: DataSnapshot, spec: Row, nodes: Collection[str]
+    snapshot: DataSnapshot, spec: ServiceSpec, nodes: Collection[str]
 ) -> Iterator[KeepOptions]:
     """Yield a step for each volume that leads elsewhere than a service says, on all its nodes."""
     for mount in (mount for mount in named_volumes(spec) if not is_external(mount)):
@@ -162,11 +162,11 @@ def _real_mounts(
         is_as_declared = has_same_source and (is_same_kind or is_remote)
         if is_as_declared and name not in homes.kept_sources(spec):
             continue
-        options = {**mount["VolumeOptions"]}
+        options = mount["VolumeOptions"].copy()
         options.pop("DriverConfig", None)
         if row.get("Options") or row["Driver"] != "local":
             options["DriverConfig"] = {"Name": row["Driver"], "Options": row.get("Options") or {}}
-        real = {**mount, "VolumeOptions": options}
+        real: MountSpec = {**mount, "VolumeOptions": options}
         yield KeepOptions(min(nodes), name, name, {}, mount["Target"], real)
 
 
@@ -174,15 +174,15 @@ def _with_names(
     snapshot: DataSnapshot, image_fills: Callable[[Container, str], bool]
 ) -> DataSnapshot:
     """Show the anonymous volumes that hold the data of single replicas as named ones."""
-    specs = {name: copy.deepcopy(dict(spec)) for name, spec in snapshot.specs.items()}
+    specs = {name: copy.deepcopy(spec) for name, spec in snapshot.specs.items()}
     copies = {node: dict(own) for node, own in snapshot.copies.items()}
     unnamed = defaultdict[str, list[KeepVolume]](list)
     from_images = set[tuple[str, str]]()
 
-    def is_data(container: Container, mount: Mount, spec: Row) -> bool:
+    def is_data(container: Container, mount: Mount, spec: ServiceSpec) -> bool:
         target = mount.target
         is_wanted = target in included_targets(homes.setting(spec, INCLUDE))
-        if is_wanted or (homes.replicas(spec) == 1 and holds_data(spec, target)):
+        if is_wanted or (replicas(spec) == 1 and holds_data(spec, target)):
             return True
         if SCRATCH.fullmatch(target) or is_disposable(spec, target) or not mount.writes:
             return False
@@ -207,7 +207,7 @@ def _with_names(
             or homes.is_disposable(spec)
         ):
             return mount
-        if not is_data(container, mount, spec) or homes.replicas(spec) != 1:
+        if not is_data(container, mount, spec) or replicas(spec) != 1:
             return mount
         name, files = kept_name(spec["Name"], mount.target), mount.source
         is_taken = any(m.source == name for s in specs.values() for m in declared_mounts(s))

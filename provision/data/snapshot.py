@@ -14,9 +14,10 @@ from provision.access import homes
 from provision.access.homes import Copies, Copy, Home, Layout
 from provision.agent.cluster.sources import bound_folder
 from provision.agent.docker.service_state import Health, assess
+from provision.docker_types import Row, Service, ServiceSpec, Task, replicas
 from provision.stacks.snapshot import Container, Mount
 from provision.stacks.snapshot import Image as Image
-from provision.stacks.specs import Row, is_within, mounts, named_volumes
+from provision.stacks.specs import is_within, mounts, named_volumes
 from provision.stacks.steps.data import KeepVolume
 
 INCLUDE = "provision.backup"
@@ -44,9 +45,9 @@ class DataSnapshot:
     layout: Layout
     nodes: Sequence[str]
     managers: Collection[str] = ()
-    services: Sequence[Row] = ()
-    tasks: Sequence[Row] = ()
-    earlier: Sequence[Row] = ()
+    services: Sequence[Service] = ()
+    tasks: Sequence[Task] = ()
+    earlier: Sequence[ServiceSpec] = ()
     has_autolock: bool = False
     containers: Sequence[Container] = ()
     volumes: Mapping[str, Mapping[str, Mapping[str, str]]] = field(default_factory=dict)
@@ -58,7 +59,7 @@ class DataSnapshot:
     from_images: Collection[tuple[str, str]] = ()
 
     @property
-    def specs(self) -> Mapping[str, Row]:
+    def specs(self) -> Mapping[str, ServiceSpec]:
         return self.layout.specs
 
     @property
@@ -73,8 +74,8 @@ class DataSnapshot:
             name = row["Spec"]["Name"]
             if not homes.has_home(spec := self.specs[name]):
                 result.pop(name, None)
-                if homes.replicas(spec) in (0, 1) and (data := homes.data_of(spec)):
-                    tasks = [task for task in self.tasks if task["ServiceID"] == row["ID"]]
+                if replicas(spec) in (0, 1) and (data := homes.data_of(spec)):
+                    tasks = [task for task in self.tasks if task.get("ServiceID") == row["ID"]]
                     result[name] = Home(name, self.layout.node_of_latest(tasks), "", list(data))
         return dict(sorted(result.items()))
 
@@ -132,13 +133,13 @@ class DataSnapshot:
                 yield container, any(mount.writes for mount in own)
 
 
-def declared_mounts(spec: Row) -> Iterator[Mount]:
+def declared_mounts(spec: ServiceSpec) -> Iterator[Mount]:
     """Yield a service's named volumes and paths. Sources that depend on the node are patterns."""
     for target, mount in mounts(spec).items():
         _, options = homes.driver_of(mount)
         if text := source_of(mount.get("Source") or "", options):
             text = re.sub(r"{{\s*\.Service\.Name\s*}}", spec["Name"], text)
-            slots = range(1, (homes.replicas(spec) or 1) + 1)
+            slots = range(1, (replicas(spec) or 1) + 1)
             for source in sorted({re.sub(r"{{\s*\.Task\.Slot\s*}}", str(n), text) for n in slots}):
                 yield Mount(source, target, not mount.get("ReadOnly"))
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from provision import docker_types
 from provision.access import homes
 from provision.access.homes import Copy, Home, Homes, find_copies
 from provision.access.view import Node
@@ -30,10 +31,10 @@ from provision.data.snapshot import DataSnapshot
 from provision.data.steps.images import LoadImages, use_saved_images
 from provision.data.steps.placing import SetHomes, Switch, Tie, Unpack, add_mounts
 from provision.data.steps.waiting import require_own_volumes
+from provision.docker_types import ServiceSpec, Task, constraints, set_constraints
 from provision.errors import MachineError
 from provision.notices import Notice
 from provision.stacks.releases import History
-from provision.stacks.specs import Row, Spec
 from provision.terminal import clean
 from provision.waiting import attempts
 
@@ -190,14 +191,13 @@ class Workloads:
         hosts_in_use = set(new_hosts.values())
         return {old: new for old, new in new_hosts.items() if old not in hosts_in_use}
 
-    def _replicas_to_pin(self, specs: Mapping[str, Row]) -> dict[str, dict[str, int]]:
+    def _replicas_to_pin(self, specs: Mapping[str, ServiceSpec]) -> dict[str, dict[str, int]]:
         """Return the services with data that no home places, with their replicas per new node."""
         replicas = {}
         for service, old_counts in self._manifest.get("replicas", {}).items():
             if not old_counts or service not in specs:
                 continue
-            constraints = homes.constraints(specs[service])
-            runs_at_a_home = any(homes.is_constraint(text) for text in constraints)
+            runs_at_a_home = any(homes.is_constraint(text) for text in constraints(specs[service]))
             if runs_at_a_home:
                 continue
             new_counts = {}
@@ -235,7 +235,7 @@ class Workloads:
         for service, spec in sorted(swarm.specs.items()):
             if service not in ran_at_backup:
                 continue
-            is_scaled_to_zero = homes.replicas(spec) == 0
+            is_scaled_to_zero = docker_types.replicas(spec) == 0
             if not is_scaled_to_zero and not is_job(spec):
                 expected.append(service)
         return expected
@@ -342,22 +342,23 @@ def _is_in_use(operation: SwarmOperation, node: str, part: Part) -> bool:
     return any(row["state"] in archives.ACTIVE and not row["service"] for row in writers)
 
 
-def _constrained_hosts(spec: Row) -> Iterator[str]:
+def _constrained_hosts(spec: ServiceSpec) -> Iterator[str]:
     """Yield the host names in a service's ``node.hostname`` constraints."""
-    for constraint in homes.constraints(spec):
+    for constraint in constraints(spec):
         match = _HOST_CONSTRAINT.fullmatch(constraint)
         if match:
             yield match["host"]
 
 
-def _with_new_hosts(spec: Spec, new_hosts: Mapping[str, str]) -> Spec:
+def _with_new_hosts(spec: ServiceSpec, new_hosts: Mapping[str, str]) -> ServiceSpec:
     """Return a copy of a Spec without its pin, and with the new host names in its constraints."""
     spec = copy.deepcopy(rules.unpinned(spec))
-    for index, constraint in enumerate(homes.constraints(spec)):
+    texts = constraints(spec)
+    for index, constraint in enumerate(texts):
         match = _HOST_CONSTRAINT.fullmatch(constraint)
         if match and match["host"] in new_hosts:
-            new_constraint = match["comparison"] + new_hosts[match["host"]]
-            spec["TaskTemplate"]["Placement"]["Constraints"][index] = new_constraint
+            texts[index] = match["comparison"] + new_hosts[match["host"]]
+            set_constraints(spec, texts)
     return spec
 
 
@@ -375,6 +376,6 @@ def _is_starting(swarm: DataSnapshot, service: str, early_tasks: Collection[str]
     return replicas > 0 and len(tasks) >= replicas
 
 
-def _tasks_of(swarm: DataSnapshot, service: str) -> list[Row]:
+def _tasks_of(swarm: DataSnapshot, service: str) -> list[Task]:
     (service_id,) = (row["ID"] for row in swarm.services if row["Spec"]["Name"] == service)
-    return [task for task in swarm.tasks if task["ServiceID"] == service_id]
+    return [task for task in swarm.tasks if task.get("ServiceID") == service_id]

@@ -16,6 +16,7 @@ from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep
 from provision.compose.stack import Stack
+from provision.docker_types import ServiceSpec, image_of
 from provision.errors import ProvisionError
 from provision.notices import notices_in, rewrite_line
 from provision.stacks.executor import execute
@@ -25,7 +26,6 @@ from provision.stacks.planning import deployment, removal, rollback
 from provision.stacks.releases import Release
 from provision.stacks.request import DeployOptions, StackRequest
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, image_of
 from provision.stacks.steps.images import RemoveImage
 
 Progress = Callable[[str], None]
@@ -161,7 +161,7 @@ def prune(cluster: Cluster, name: str, keep: int, progress: Progress, *, check: 
     return sum(isinstance(step, RemoveImage) for step in plan.steps)
 
 
-def _logins(specs: Iterable[Row], options: DeployOptions) -> set[str]:
+def _logins(specs: Iterable[ServiceSpec], options: DeployOptions) -> set[str]:
     with engine_errors():
         images = set(map(image_of, specs)) if options.with_registry_auth else ()
         return {registry_of(image) for image in images if login_header(image)}

@@ -20,6 +20,7 @@ from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.connections.reach import shell
+from provision.docker_types import replicas
 from provision.errors import TaskFailed, UsageError
 from provision.stacks.pushed_builds import image_for_forced_update
 from provision.terminal import clean
@@ -72,7 +73,7 @@ def _refuse_further_writers(cluster: Cluster, manager: Engine, name: str, count:
         service = SwarmReader(manager).find_service(name)
     if service is None or not homes.has_home(service.spec):
         return
-    if count <= max(homes.replicas(service.spec) or 0, 1):
+    if count <= max(replicas(service.spec) or 0, 1):
         return
     sources = homes.exclusive_data(service.spec)
     with SessionPool() as sessions:

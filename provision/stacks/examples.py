@@ -22,6 +22,7 @@ from provision.cluster.project.project_file import FILE
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep, Step
 from provision.compose.stack import Stack
+from provision.docker_types import ServiceSpec
 from provision.errors import UsageError
 from provision.resources import resource
 from provision.stacks import commands, project
@@ -35,7 +36,7 @@ from provision.stacks.example_images import (
 )
 from provision.stacks.planning.images import written_name
 from provision.stacks.request import DeployOptions
-from provision.stacks.specs import Row, repository, with_names
+from provision.stacks.specs import repository, with_names
 from provision.stacks.traefik_inputs import (
     PATHS,
     check_files,
@@ -157,7 +158,7 @@ def plan(
     return [LoadImage(example, progress), deploy] if is_missing else [deploy]
 
 
-def _refuse_other_mode(running: Row | None, spec: Row) -> None:
+def _refuse_other_mode(running: ServiceSpec | None, spec: ServiceSpec) -> None:
     if running and running["Mode"].keys() != spec["Mode"].keys():
         raise UsageError(
             "Traefik runs on one node with TRAEFIK_ACME_EMAIL and on all nodes without it, and a "
@@ -166,7 +167,7 @@ def _refuse_other_mode(running: Row | None, spec: Row) -> None:
         )
 
 
-def _traefik_image(cluster: Cluster, running: Row | None) -> str:
+def _traefik_image(cluster: Cluster, running: ServiceSpec | None) -> str:
     """Return the image that the user has chosen, now or before, or else Traefik's own.
 
     Raises:
@@ -199,7 +200,7 @@ def _traefik_image(cluster: Cluster, running: Row | None) -> str:
     )
 
 
-def _why_not_official(cluster: Cluster, running: Row | None) -> str:
+def _why_not_official(cluster: Cluster, running: ServiceSpec | None) -> str:
     """Return why the nodes cannot get Traefik's own image, or ""."""
     if running and written_name(running) == OFFICIAL_TRAEFIK:
         return ""
@@ -216,7 +217,7 @@ def _why_not_official(cluster: Cluster, running: Row | None) -> str:
         return next(filter(None, pool.map(reason, lacking)), "")
 
 
-def _running(cluster: Cluster, name: str) -> Row | None:
+def _running(cluster: Cluster, name: str) -> ServiceSpec | None:
     """Return the Spec of an example's service, with networks by name, or None."""
     manager = manager_of(cluster)[1]
     with engine_errors():

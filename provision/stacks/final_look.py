@@ -10,9 +10,10 @@ from dataclasses import dataclass, field, replace
 from provision.access.homes import Copies, Copy
 from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS, may_hold_data
+from provision.docker_types import ServiceSpec, Task, image_of
 from provision.errors import TaskFailed
 from provision.stacks.snapshot import Container, Mount
-from provision.stacks.specs import SCRATCH, Row, image_of, is_disposable, is_within, repository
+from provision.stacks.specs import SCRATCH, is_disposable, is_within, repository
 from provision.terminal import clean
 
 
@@ -22,7 +23,7 @@ class Sight:
 
     containers: Sequence[Container]
     copies: Copies
-    specs: Mapping[str, Row]
+    specs: Mapping[str, ServiceSpec]
 
     def copy(self, node: str, source: str) -> Copy:
         return self.copies.get(node, {}).get(source, Copy())
@@ -72,7 +73,7 @@ class Unseen:
         return text
 
 
-def without_leaving(containers: Iterable[Container], tasks: Iterable[Row]) -> list[Container]:
+def without_leaving(containers: Iterable[Container], tasks: Iterable[Task]) -> list[Container]:
     """Return the containers without those that still run, although Swarm is stopping them."""
     ended = {container_of(task) for task in tasks if task["DesiredState"] in ("shutdown", "remove")}
 

@@ -11,11 +11,12 @@ from provision.agent.docker.registries import split_name
 from provision.agent.task import ModuleFailed
 from provision.cluster.images.availability import Fault, Resolved, ask_registry
 from provision.cluster.images.source import registry_digest
+from provision.docker_types import Row
 from provision.stacks.nodes import Nodes
 from provision.stacks.snapshot import (
     Image,
 )
-from provision.stacks.specs import Row, repository
+from provision.stacks.specs import repository
 
 
 def read_image(row: dict[str, Any], digest: str = "") -> Image:

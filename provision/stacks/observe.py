@@ -13,7 +13,7 @@ from typing import Any
 from provision.access import homes
 from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.usage import Usage
-from provision.access.view import NoAnswer, Node
+from provision.access.view import NoAnswer, Node, checked_answer
 from provision.agent.cluster import copied_program, data, lock_files, open_files
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.agent.cluster.survey.stored import SERVICE_LABEL, may_hold_data
@@ -21,12 +21,13 @@ from provision.agent.docker.engine_api import Engine, EngineError
 from provision.agent.docker.images import find_image
 from provision.agent.docker.networks import swarm_networks
 from provision.agent.docker.registries import full_name
-from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
+from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.task import ModuleFailed
 from provision.cluster.images.names import version_name
 from provision.cluster.survey.network_check import overlay_mtu
 from provision.cluster.survey.preflight import lacking_features
 from provision.compose.conflicts import SwarmObjects
+from provision.docker_types import Row, image_of, replicas
 from provision.errors import ProvisionError
 from provision.stacks.image_lookup import (
     digest_in,
@@ -55,7 +56,7 @@ from provision.stacks.snapshot import (
     Question,
     StackSnapshot,
 )
-from provision.stacks.specs import Row, binds, image_of, mounts, repository, stack_folder
+from provision.stacks.specs import binds, mounts, repository, stack_folder
 from provision.threads import ThreadPool
 from provision.verify.checks import services
 
@@ -161,7 +162,7 @@ def _copies(nodes: Nodes, snapshot: StackSnapshot, request: StackRequest) -> hom
     layout, specs = snapshot.layout, [*request.stack.services, *snapshot.running.values()]
     own = {source for spec in specs for source in homes.data_of(spec)}
     own |= {stack_folder(nodes.stack, path.relative) for path in request.paths.values()}
-    own |= {m[EARLIER_SOURCE] for s in specs for m in binds(s) if m.get(EARLIER_SOURCE)}
+    own |= {m["EarlierSource"] for s in specs for m in binds(s) if m.get("EarlierSource")}
     used = {
         s for n in snapshot.running for c in snapshot.containers_of(n) for s in c.sources.values()
     }
@@ -183,11 +184,11 @@ def _copies(nodes: Nodes, snapshot: StackSnapshot, request: StackRequest) -> hom
     copies = homes.find_copies(nodes.view, asked, options=options)
     settled = {source for home in layout.in_use() for source in home.data}
     is_placing = any(
-        homes.replicas(s) in (0, 1) and not homes.has_home(snapshot.running.get(s["Name"], s))
+        replicas(s) in (0, 1) and not homes.has_home(snapshot.running.get(s["Name"], s))
         for s in request.stack.services
         if mounts(s)
     )
-    single = [spec for spec in request.stack.services if homes.replicas(spec) in (0, 1)]
+    single = [spec for spec in request.stack.services if replicas(spec) in (0, 1)]
     wanted = {source for spec in single for source in homes.data_of(spec)}
     wanted |= {s for s in own if s.startswith(STACK_FOLDERS) and is_placing}
     unplaced = {s for rows in copies.values() for s in rows if s in wanted - settled}
@@ -198,7 +199,7 @@ def _copies(nodes: Nodes, snapshot: StackSnapshot, request: StackRequest) -> hom
 def _may_get_image_volumes(snapshot: StackSnapshot, request: StackRequest) -> bool:
     """Return whether a single replica has an image that declares a ``VOLUME``, or is unknown."""
     for spec in request.stack.services:
-        if homes.replicas(spec) not in (0, 1):
+        if replicas(spec) not in (0, 1):
             continue
         images = snapshot.images[full_name(image_of(spec))].values()
         if request.built or not images or any(image.volumes for image in images):
@@ -208,15 +209,16 @@ def _may_get_image_volumes(snapshot: StackSnapshot, request: StackRequest) -> bo
 
 def _paths(nodes: Nodes, request: StackRequest) -> dict[str, set[str]]:
     rows = [mount for spec in request.stack.services for mount in binds(spec)]
-    paths = {path for m in rows for path in (m["Source"], m.get(EARLIER_SOURCE)) if path}
+    paths = {path for m in rows for path in (m["Source"], m.get("EarlierSource")) if path}
     for name, path in request.paths.items():
         paths |= {stack_folder(nodes.stack, path.relative), *(f"{name}/{e}" for e in path.entries)}
     answers = {}
 
     def ask(node: Node) -> None:
-        with suppress(ProvisionError, TypeError):  # no sudo, or a malformed answer
-            present = nodes.view.call(node, data.existing, sorted(paths), action="find its paths")
-            answers[node.name] = paths & set(present)
+        action = "find its paths"
+        with suppress(ProvisionError):  # no sudo
+            present = nodes.view.call(node, data.existing, sorted(paths), action=action)
+            answers[node.name] = paths & set(checked_answer(node, action, list[str], present))
 
     nodes.view.ask_each(nodes.view.nodes if paths else (), ask)
     return answers

@@ -8,7 +8,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from provision.compose import Source, for_swarm, load_stack
 from provision.compose.build import Build, build_secrets, require_images, take_builds
@@ -23,6 +22,7 @@ from provision.compose.service import IGNORED_KEYS
 from provision.compose.sources import in_first_folder
 from provision.compose.stack import DotenvEffect, Readings, Stack, check_stack_name, stack_of
 from provision.compose.swarm_rules import check_service
+from provision.docker_types import ServiceSpec
 from provision.errors import DataError, Location, UsageError
 from provision.text_files import decode, read_bytes
 
@@ -158,7 +158,7 @@ def read_project(
     return replace(project, stack=replace(stack, readings=readings))
 
 
-def _specs_by_name(stack: Stack) -> dict[str, dict[str, Any]]:
+def _specs_by_name(stack: Stack) -> dict[str, ServiceSpec]:
     return {spec["Name"]: copy.deepcopy(spec) for spec in stack.services}
 
 

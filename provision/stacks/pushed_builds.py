@@ -21,11 +21,12 @@ from provision.cluster.connections.engines import engine_errors, engine_of, mana
 from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.names import add_name, push_mark, version_name
 from provision.cluster.placement.rules import allowed
+from provision.docker_types import ServiceSpec, image_of
 from provision.errors import ProvisionError
 from provision.notices import Notice
 from provision.stacks.nodes import Nodes
 from provision.stacks.planning.images import pinned_name
-from provision.stacks.specs import Row, image_of, repository, short_name
+from provision.stacks.specs import repository, short_name
 from provision.transport.pool import SessionPool
 
 _REGISTRY_TIMEOUT = 5.0
@@ -41,7 +42,7 @@ def record_push(
         images: maps names to the digest from ``content_of``.
         nodes: the nodes that have got the images.
     """
-    specs: list[Row] = []
+    specs: list[ServiceSpec] = []
     with suppress(ProvisionError, ModuleFailed):  # Images can be pushed without a swarm.
         specs = [service.spec for service in SwarmReader(manager_of(cluster)[1]).services()]
     behind = {}
@@ -61,12 +62,12 @@ def record_push(
     return behind
 
 
-def _is_named(spec: Row, name: str) -> bool:
+def _is_named(spec: ServiceSpec, name: str) -> bool:
     own = pinned_name(spec) or image_of(spec)
     return short_name(full_name(own)) == short_name(full_name(name))
 
 
-def _runs_another(spec: Row, content: str, engines: Mapping[str, Engine]) -> bool:
+def _runs_another(spec: ServiceSpec, content: str, engines: Mapping[str, Engine]) -> bool:
     image, name = image_of(spec), pinned_name(spec)
     if "@" in image:
         return not any(find_same(engine, image, content) for engine in engines.values())
@@ -84,7 +85,7 @@ def _runs_another(spec: Row, content: str, engines: Mapping[str, Engine]) -> boo
 def image_for_forced_update(
     cluster: Cluster,
     manager: Engine,
-    spec: Row,
+    spec: ServiceSpec,
     say: Callable[[str], None],
     *,
     check: bool = False,

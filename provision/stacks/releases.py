@@ -13,26 +13,17 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import UTC, datetime
 from typing import Any
 
+from provision.access.swarm_reader import SwarmReader
 from provision.agent.docker.engine_api import Engine, segment
 from provision.agent.docker.networks import swarm_networks
 from provision.agent.docker.service_state import can_end, is_finished
-from provision.agent.docker.stack_parts import KEEPS_LABEL, remove, stack_objects
+from provision.agent.docker.stack_parts import KEEPS_LABEL, remove
 from provision.agent.docker.stack_specs import STACK_LABEL, differences, references
 from provision.agent.docker.swarm import update_object
 from provision.agent.docker.task_ends import tasks_of
+from provision.docker_types import MountSpec, Row, Service, ServiceSpec, container, image_of
 from provision.errors import UsageError
-from provision.stacks.specs import (
-    Row,
-    Spec,
-    container,
-    image_of,
-    mounts,
-    put_mount,
-    stack_of,
-    started_beside,
-    unplaced,
-    with_names,
-)
+from provision.stacks.specs import mounts, put_mount, stack_of, started_beside, unplaced, with_names
 
 FORMAT = 1
 FORMAT_WITH_BESIDE = 2
@@ -58,7 +49,7 @@ class Release:
     number: int
     parent: int
     time: str
-    services: Mapping[str, Spec]
+    services: Mapping[str, ServiceSpec]
     dependencies: Mapping[str, Mapping[str, str]]
     jobs: list[str]
     others: list[str]
@@ -68,7 +59,7 @@ class Release:
     def images(self) -> list[str]:
         return sorted({image_of(spec) for spec in self.services.values()})
 
-    def differing(self, live: Mapping[str, Spec]) -> list[str]:
+    def differing(self, live: Mapping[str, ServiceSpec]) -> list[str]:
         """Return its services that are missing among the live ones, or have other settings."""
         return [n for n, spec in self.services.items() if differences(live.get(n, {}), spec)]
 
@@ -106,10 +97,10 @@ class History(Releases):
         super().__init__(engine.get("/configs", {"filters": {"label": [_LABEL]}}), stack)
         self._engine, self._stack, self.releases = engine, stack, self.by_id
 
-    def live(self) -> dict[str, Spec]:
+    def live(self) -> dict[str, ServiceSpec]:
         """Return the stack's services in the form of a release."""
         networks = {row["Id"]: row["Name"] for row in swarm_networks(self._engine)}
-        rows = stack_objects(self._engine, "services", self._stack)
+        rows = self._services()
         return {row["Spec"]["Name"]: unplaced(with_names(row["Spec"], networks)) for row in rows}
 
     def select(self, release: Release | None, *, is_running: bool) -> None:
@@ -161,7 +152,7 @@ class History(Releases):
         self,
         images: Mapping[str, tuple[str, str]],
         jobs: Collection[str],
-        volumes: Collection[tuple[str, Spec]],
+        volumes: Collection[tuple[str, MountSpec]],
     ) -> None:
         """Replace plain image names and anonymous volumes, and add jobs to the current release."""
         current = self.current
@@ -178,16 +169,19 @@ class History(Releases):
             if (amended := replace(release, services=services, jobs=finished)) != release:
                 self._rewrite(identity, amended)
 
-    def change(self, changed: Callable[[Spec], Spec]) -> None:
+    def change(self, changed: Callable[[ServiceSpec], ServiceSpec]) -> None:
         """Replace the Specs of all releases with a function's results."""
         for identity, release in list(self.releases.items()):
             services = {name: changed(spec) for name, spec in release.services.items()}
             if services != release.services:
                 self._rewrite(identity, replace(release, services=services))
 
+    def _services(self) -> list[Service]:
+        return SwarmReader(self._engine).stack_services(self._stack)
+
     def _started_beside(self) -> dict[str, list[str]]:
         """Return the names of the remaining services beside which each service has started."""
-        rows = stack_objects(self._engine, "services", self._stack)
+        rows = self._services()
         names = {row["ID"]: row["Spec"]["Name"] for row in rows}
         beside = {}
         for row in rows:
@@ -197,9 +191,7 @@ class History(Releases):
         return beside
 
     def _finished(self) -> list[str]:
-        rows = [
-            r for r in stack_objects(self._engine, "services", self._stack) if can_end(r["Spec"])
-        ]
+        rows = [row for row in self._services() if can_end(row["Spec"])]
         return [r["Spec"]["Name"] for r in rows if is_finished(r, tasks_of(self._engine, r))]
 
     def _rewrite(self, identity: str, release: Release) -> None:

@@ -10,10 +10,9 @@ from provision.access.swarm import container_of
 from provision.access.usage import Usage, read_usage
 from provision.agent.docker.service_state import Health, assess
 from provision.compose.conflicts import SwarmObjects
+from provision.docker_types import Row, Service, ServiceSpec, Task
 from provision.stacks.releases import Releases
 from provision.stacks.specs import (
-    Row,
-    Spec,
     is_within,
     stack_of,
     unplaced,
@@ -193,7 +192,7 @@ class StackSnapshot:
 
     stack: str
     objects: SwarmObjects
-    tasks: Sequence[Row]
+    tasks: Sequence[Task]
     layout: Layout
     engines: Sequence[str] = ()
     managers: Collection[str] = ()
@@ -210,19 +209,19 @@ class StackSnapshot:
     volumes: Mapping[str, Mapping[str, Row]] = field(default_factory=dict)
 
     @cached_property
-    def services(self) -> dict[str, Row]:
+    def services(self) -> dict[str, Service]:
         """Return the rows of the stack's services."""
         rows = sorted(self.objects.services, key=lambda row: row["Spec"]["Name"])
         return {row["Spec"]["Name"]: row for row in rows if stack_of(row["Spec"]) == self.stack}
 
     @cached_property
-    def running(self) -> dict[str, Spec]:
+    def running(self) -> dict[str, ServiceSpec]:
         """Return the Specs of the stack's services, with networks by name."""
         networks = {row["Id"]: row["Name"] for row in self.objects.networks}
         return {name: with_names(row["Spec"], networks) for name, row in self.services.items()}
 
     @cached_property
-    def live(self) -> dict[str, Spec]:
+    def live(self) -> dict[str, ServiceSpec]:
         """Return these Specs in the form of a release."""
         return {name: unplaced(spec) for name, spec in self.running.items()}
 
@@ -234,7 +233,7 @@ class StackSnapshot:
     def usage(self) -> dict[str, Usage]:
         return read_usage(self.objects.configs)
 
-    def tasks_of(self, service: str) -> list[Row]:
+    def tasks_of(self, service: str) -> list[Task]:
         """Return the tasks of a service of any stack, the latest first."""
         ids = [row["ID"] for row in self.objects.services if row["Spec"]["Name"] == service]
         tasks = [task for task in self.tasks if task.get("ServiceID") in ids]
@@ -301,7 +300,7 @@ class StackSnapshot:
         identities = {task["NodeID"] for task in self.tasks_of(service) if container_of(task)}
         return {name for name, row in self.layout.entries if row["ID"] in identities}
 
-    def silent_holders_for(self, spec: Row, source: str) -> list[str]:
+    def silent_holders_for(self, spec: ServiceSpec, source: str) -> list[str]:
         """Return the silent nodes on which a service's mount of a source leads to known data.
 
         A volume that exists keeps its options, so there it may lead to another source.

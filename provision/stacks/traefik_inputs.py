@@ -11,9 +11,17 @@ from pathlib import Path
 from typing import Any
 
 from provision.compose.stack import Stack
+from provision.docker_types import (
+    Reference,
+    ServiceSpec,
+    attachments,
+    configs_of,
+    container,
+    file_target,
+    secrets_of,
+)
 from provision.errors import DataError
 from provision.located import parse_compose
-from provision.stacks.specs import Row, container
 from provision.text_files import decode, read_bytes
 
 PATHS = ("TRAEFIK_CERTIFICATE", "TRAEFIK_KEY", "TRAEFIK_ROUTES", "TRAEFIK_ACME_CA")
@@ -33,7 +41,6 @@ _SETTINGS = {
     f"{_ACME}CASERVER": "TRAEFIK_ACME_SERVER",
     f"{_ACME}CERTIFICATESDURATION": "TRAEFIK_ACME_HOURS",
 }
-_KINDS = (("secrets", "Secret"), ("configs", "Config"))
 
 
 def check_files(environment: Mapping[str, str]) -> None:
@@ -78,14 +85,14 @@ def _mapping(value: Any) -> Mapping[Any, Any]:
     return value if isinstance(value, Mapping) else {}
 
 
-def running_variables(running: Row, environment: Mapping[str, str]) -> dict[str, str]:
+def running_variables(running: ServiceSpec, environment: Mapping[str, str]) -> dict[str, str]:
     """Return the variables of the running service. An empty file stands in for each kept one."""
     values = dict.fromkeys(_kept_files(running, environment), os.devnull)
     for entry in container(running).get("Env") or ():
         name, _, value = entry.partition("=")
         if name in _SETTINGS:
             values[_SETTINGS[name]] = value.removeprefix(":")
-    networks = [row["Target"] for row in running["TaskTemplate"].get("Networks") or ()]
+    networks = [row["Target"] for row in attachments(running)]
     if networks and networks != ["host"]:
         values["TRAEFIK_NETWORK"] = networks[0]
     if environment.get("TRAEFIK_ACME_EMAIL") == "":  # The other variables would select ACME too.
@@ -93,29 +100,32 @@ def running_variables(running: Row, environment: Mapping[str, str]) -> dict[str,
     return values
 
 
-def keep_running_files(stack: Stack, running: Row, environment: Mapping[str, str]) -> None:
+def keep_running_files(stack: Stack, running: ServiceSpec, environment: Mapping[str, str]) -> None:
     """Replace the stand-ins in a stack with the secrets and configs of the running service."""
     kept = _kept_files(running, environment)
     (spec,) = stack.services
-    for kind, title in _KINDS:
-        declared = stack.data()[kind]
-        for reference in container(spec).get(f"{title}s") or ():
-            kept_name = kept.get(_FILES.get(reference["File"]["Name"], ""))
-            if kept_name:
-                index = [entry["name"] for entry in declared].index(reference[f"{title}Name"])
-                declared[index] = {"name": kept_name}
-                reference[f"{title}Name"] = kept_name
+
+    def keep(declared: list[dict[str, Any]], reference: Reference, name: str) -> str:
+        kept_name = kept.get(_FILES.get(file_target(reference), ""))
+        if kept_name:
+            index = [entry["name"] for entry in declared].index(name)
+            declared[index] = {"name": kept_name}
+        return kept_name or name
+
+    for secret in secrets_of(spec):
+        secret["SecretName"] = keep(stack.secrets, secret, secret["SecretName"])
+    for config in configs_of(spec):
+        config["ConfigName"] = keep(stack.configs, config, config["ConfigName"])
 
 
-def _kept_files(running: Row, environment: Mapping[str, str]) -> dict[str, str]:
+def _kept_files(running: ServiceSpec, environment: Mapping[str, str]) -> dict[str, str]:
     """Return the running secret or config for each variable that is not set."""
     given = set(environment)
     if given.intersection(_PAIR):  # A certificate and its key change together.
         given.update(_PAIR)
     kept = {}
-    for _, title in _KINDS:
-        for reference in container(running).get(f"{title}s") or ():
-            variable = _FILES.get(reference.get("File", {}).get("Name"))
-            if variable and variable not in given:
-                kept[variable] = reference[f"{title}Name"]
+    for reference in (*secrets_of(running), *configs_of(running)):
+        variable = _FILES.get(file_target(reference))
+        if variable and variable not in given:
+            kept[variable] = reference.get("SecretName") or reference["ConfigName"]
     return kept

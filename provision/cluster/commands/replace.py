@@ -41,6 +41,7 @@ from provision.cluster.swarm.container_gate import require_containers
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.cluster.swarm.spreading import spread
 from provision.cluster.swarm.state import data_root
+from provision.docker_types import image_of
 from provision.errors import MachineError, UsageError
 from provision.report.command_output import CommandOutput
 from provision.transport.pool import SessionPool
@@ -292,7 +293,7 @@ def _local_images(
     """Return the images of the services with data on a node, unless a registry has them."""
     names = {name for v in effects.volumes_on(survey, node.name) for name in v.services}
     specs = [spec for name, spec in layout.specs.items() if name in names or mounts[name]]
-    return names_to_save(spec["TaskTemplate"]["ContainerSpec"]["Image"] for spec in specs)
+    return names_to_save(image_of(spec) for spec in specs)
 
 
 def _own_builds(operation: Operation, node: Node) -> set[str]:

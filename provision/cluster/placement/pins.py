@@ -20,6 +20,7 @@ from provision.cluster import journal
 from provision.cluster.placement.rules import PIN, pin_of, pinned, unpinned
 from provision.cluster.placement.updates import amend, update
 from provision.cluster.steps.operation import Operation
+from provision.docker_types import as_tasks
 from provision.notices import Notice
 from provision.terminal import clean, quantity
 from provision.verify.checks.base import Check
@@ -149,7 +150,7 @@ def _settled_replicas(operation: Operation, manager: Node, service: SwarmService
     host_names = {entry.id: entry.host_name for entry in ready_nodes}
     service_tasks = tasks(view, manager, service=service.name)
     # A task that was stopped gets a successor, which has to start with the data.
-    exited = assess(service.row, service_tasks).exited
+    exited = as_tasks(assess(service.row, service_tasks).exited)
     stopped = {task["ID"]: was_stopped(view, task) for task in exited}
     health = assess(service.row, service_tasks, stopped=stopped)
     settled = [*health.running, *health.finished]

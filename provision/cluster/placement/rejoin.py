@@ -8,14 +8,11 @@ from provision.access.homes import (
     Copies,
     Home,
     Homes,
-    Spec,
     constraint,
-    constraints,
     data_of,
     find_copies,
     has_home,
     label,
-    replicas,
 )
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.swarm_reader import SwarmNode, SwarmReader, SwarmService, SwarmTask, rows_of
@@ -29,6 +26,7 @@ from provision.cluster.placement.homes import record
 from provision.cluster.placement.updates import replace_tasks, set_labels
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.answers import meets
+from provision.docker_types import ServiceSpec, constraints, replicas
 from provision.notices import Notice
 from provision.terminal import clean
 from provision.waiting import attempts
@@ -182,7 +180,7 @@ def _label_only_holder(
             set_labels(homes.engine, node_id, {home_label: None})
 
 
-def _services_at(homes: Homes, home: Home) -> dict[str, Spec]:
+def _services_at(homes: Homes, home: Home) -> dict[str, ServiceSpec]:
     """Return the services with replicas that need a home's label: its owner and its readers."""
     home_constraint = constraint(home.service)
     with_replicas = {service: spec for service, spec in homes.specs.items() if replicas(spec)}

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from provision.access.homes import Homes, constraints, replicas
+from provision.access.homes import Homes
 from provision.access.swarm_reader import SwarmNode, SwarmReader
 from provision.access.view import NoAnswer
 from provision.agent.cluster import data as agent
@@ -18,6 +18,7 @@ from provision.cluster.journal import REMOUNT
 from provision.cluster.placement.rules import constrained
 from provision.cluster.placement.updates import amend, replace_tasks, update
 from provision.cluster.steps.operation import Operation
+from provision.docker_types import ServiceSpec, constraints, replicas
 from provision.notices import Notice
 from provision.terminal import clean
 
@@ -120,7 +121,7 @@ def _restart_if_running(operation: Operation, container: _Container) -> None:
         operation.progress(clean(Notice.warning(f"{error}; it may still see the previous files")))
 
 
-def _scaled(spec: dict[str, Any], old: int, new: int) -> dict[str, Any]:
+def _scaled(spec: ServiceSpec, old: int, new: int) -> ServiceSpec:
     """Return a Spec with ``new`` replicas, unless somebody has changed their ``old`` number."""
     if replicas(spec) != old:
         return spec

@@ -10,39 +10,49 @@ import json
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
-from typing import Any
+from typing import Any, cast
 
-from provision.access.homes import Layout, Spec, constraint, constraints
+from provision.access.homes import Layout, constraint
 from provision.access.swarm_reader import SwarmNode, SwarmTask
 from provision.cluster.survey.answers import meets
+from provision.docker_types import (
+    Placement,
+    ServiceSpec,
+    Task,
+    TaskSpec,
+    constraints,
+    declared_ports,
+    placement_of,
+    reservations,
+    service_labels,
+    update_configs,
+)
 
 PIN = "provision.pinned"
 """The label in which a service records its pin."""
 
 
 def constrained(
-    spec: dict[str, Any], added: Sequence[str] = (), removed: Sequence[str] = ()
-) -> dict[str, Any]:
+    spec: ServiceSpec, added: Sequence[str] = (), removed: Sequence[str] = ()
+) -> ServiceSpec:
     """Return a service's Spec with more or fewer constraints."""
     without_duplicates = dict.fromkeys([*constraints(spec), *added])
     texts = [text for text in without_duplicates if text not in removed]
-    task = spec["TaskTemplate"]
-    placement = {**(task.get("Placement") or {}), "Constraints": texts}
-    return {**spec, "TaskTemplate": {**task, "Placement": placement}}
+    placement: Placement = {**placement_of(spec), "Constraints": texts}
+    return {**spec, "TaskTemplate": {**spec["TaskTemplate"], "Placement": placement}}
 
 
-def at_home(spec: Spec) -> dict[str, Any]:
+def at_home(spec: ServiceSpec) -> ServiceSpec:
     """Return a service's Spec that keeps it at its home, with one task at a time."""
     home_constraint = constraint(spec["Name"])
     result = copy.deepcopy(constrained(unpinned(spec), added=[home_constraint]))
-    for key in ("UpdateConfig", "RollbackConfig"):
-        order = (result.get(key) or {}).get("Order")
-        if order == "start-first":  # The old and the new task would both write to the data.
-            result[key]["Order"] = "stop-first"
+    for config in update_configs(result):
+        if config.get("Order") == "start-first":  # The old and the new task would both write.
+            config["Order"] = "stop-first"
     return result
 
 
-def allowed(homes: Layout, spec: Spec) -> list[str]:
+def allowed(homes: Layout, spec: ServiceSpec) -> list[str]:
     """Return the nodes that meet the constraints which the user has given to a service."""
     user_constraints = set(constraints(unpinned(spec))) - {constraint(spec["Name"])}
     names = set()
@@ -53,7 +63,10 @@ def allowed(homes: Layout, spec: Spec) -> list[str]:
 
 
 def candidates(
-    homes: Layout, tasks: Collection[Spec], specs: Collection[Spec], planned: Collection[str] = ()
+    homes: Layout,
+    tasks: Collection[Task],
+    specs: Collection[ServiceSpec],
+    planned: Collection[str] = (),
 ) -> list[str]:
     """Return the nodes that can run all these services now, the best one first.
 
@@ -84,35 +97,30 @@ def candidates(
     return sorted(nodes, key=rank)
 
 
-def _has_port_conflict(tasks: Sequence[SwarmTask], specs: Collection[Spec]) -> bool:
+def _has_port_conflict(tasks: Sequence[SwarmTask], specs: Collection[ServiceSpec]) -> bool:
     """Return whether a node's tasks already publish a port that one of the services asks for."""
     taken_ports = set()
     for task in tasks:
         for port in task.host_ports:
             taken_ports.add(port.get("PublishedPort"))
     for spec in specs:
-        ports = (spec.get("EndpointSpec") or {}).get("Ports") or ()
-        if any(port.get("PublishedPort") in taken_ports for port in ports):
+        if any(port.get("PublishedPort") in taken_ports for port in declared_ports(spec)):
             return True
     return False
 
 
-def _lacks_resources(node: SwarmNode, tasks: Sequence[SwarmTask], specs: Collection[Spec]) -> bool:
+def _lacks_resources(
+    node: SwarmNode, tasks: Sequence[SwarmTask], specs: Collection[ServiceSpec]
+) -> bool:
     """Return whether a node's tasks and one task per service reserve more than the node has."""
     templates = [task.spec for task in tasks] + [spec["TaskTemplate"] for spec in specs]
-    for resource in ("NanoCPUs", "MemoryBytes"):
-        reserved = sum(_reservations(template).get(resource, 0) for template in templates)
-        if reserved > node.resources.get(resource, 0):
-            return True
-    return False
+    amounts = [reservations(template) for template in templates]
+    cpus = sum(amount.get("NanoCPUs", 0) for amount in amounts)
+    memory = sum(amount.get("MemoryBytes", 0) for amount in amounts)
+    return cpus > node.resources.get("NanoCPUs", 0) or memory > node.resources.get("MemoryBytes", 0)
 
 
-def _reservations(task_template: Spec) -> Mapping[str, int]:
-    resources = task_template.get("Resources") or {}
-    return resources.get("Reservations") or {}
-
-
-def pinned(spec: Mapping[str, Any], homes: Mapping[str, int], hosts: set[str]) -> dict[str, Any]:
+def pinned(spec: ServiceSpec, homes: Mapping[str, int], hosts: set[str]) -> ServiceSpec:
     """Return a service's spec that excludes all other hosts.
 
     Swarm combines constraints with "and", so only exclusions can allow several hosts.
@@ -122,8 +130,8 @@ def pinned(spec: Mapping[str, Any], homes: Mapping[str, int], hosts: set[str]) -
         hosts: the host names of all nodes.
     """
     if _is_pinned(spec):
-        return dict(spec)
-    placement = dict(spec["TaskTemplate"].get("Placement") or {})
+        return spec.copy()
+    placement = placement_of(spec).copy()
     existing = constraints(spec)
     other_hosts = sorted(hosts - set(homes))
     exclusions = [f"node.hostname!={host}" for host in other_hosts if host]
@@ -132,47 +140,45 @@ def pinned(spec: Mapping[str, Any], homes: Mapping[str, int], hosts: set[str]) -
     placement["Constraints"] = [*existing, *added]
     if len(homes) > 1:  # The replica of an absent node must not join another replica's volume.
         placement["MaxReplicas"] = max(homes.values())
-    labels = {**(spec.get("Labels") or {}), PIN: json.dumps(record)}
+    labels = {**service_labels(spec), PIN: json.dumps(record)}
     return _with_placement(spec, labels, placement)
 
 
-def unpinned(spec: Mapping[str, Any]) -> dict[str, Any]:
+def unpinned(spec: ServiceSpec) -> ServiceSpec:
     """Return a service's spec without the changes of ``pinned``."""
     if not _is_pinned(spec):
-        return dict(spec)
+        return spec.copy()
     record = pin_of(spec)
-    placement = dict(spec["TaskTemplate"].get("Placement") or {})
+    placement = placement_of(spec).copy()
     placement["Constraints"] = [text for text in constraints(spec) if text not in record["added"]]
     placement["MaxReplicas"] = record["limit"]
-    labels = {key: text for key, text in spec["Labels"].items() if key != PIN}
+    labels = {key: text for key, text in service_labels(spec).items() if key != PIN}
     return _with_placement(spec, labels, placement)
 
 
-def _is_pinned(spec: Mapping[str, Any]) -> bool:
-    return PIN in (spec.get("Labels") or {})
+def _is_pinned(spec: ServiceSpec) -> bool:
+    return PIN in service_labels(spec)
 
 
-def _with_placement(
-    spec: Mapping[str, Any], labels: Mapping[str, str], placement: Mapping[str, Any]
-) -> dict[str, Any]:
+def _with_placement(spec: ServiceSpec, labels: dict[str, str], placement: Placement) -> ServiceSpec:
     """Return a spec with other labels and placement. Like the Engine, it omits empty settings."""
-    settings = {key: value for key, value in placement.items() if value}
-    template = {**spec["TaskTemplate"], "Placement": settings}
+    settings = cast(Placement, {key: value for key, value in placement.items() if value})
+    template: TaskSpec = {**spec["TaskTemplate"], "Placement": settings}
     return {**spec, "Labels": labels, "TaskTemplate": template}
 
 
-def pin_of(spec: Mapping[str, Any]) -> dict[str, Any]:
+def pin_of(spec: ServiceSpec) -> dict[str, Any]:
     """Return the record in a pinned service's label.
 
     It has the number of tasks per host name (``homes``), the constraints that the pin has
     ``added``, and the ``limit`` of replicas per node from before the pin.
     """
-    record: dict[str, Any] = json.loads(spec["Labels"][PIN])
+    record: dict[str, Any] = json.loads(service_labels(spec)[PIN])
     return record
 
 
 def last_places(
-    service_tasks: Sequence[Mapping[str, Any]], names: Mapping[str, str], moment: datetime
+    service_tasks: Sequence[Task], names: Mapping[str, str], moment: datetime
 ) -> Counter[str]:
     """Return how many replicas of a service each host had at a moment.
 

@@ -6,7 +6,7 @@ from provision.access.homes import setting
 from provision.cluster.images.names import names_to_save
 from provision.data.contents import Item, Result
 from provision.data.snapshot import DataSnapshot
-from provision.stacks.specs import image_of
+from provision.docker_types import image_of
 from provision.verify.checks.swarm import LABEL
 
 

@@ -18,7 +18,8 @@ from provision.data.contents import DUMP, Entry, Item, Part, tagged
 from provision.data.inventory.images import references
 from provision.data.inventory.mounts import NO_FILES
 from provision.data.snapshot import DataSnapshot
-from provision.stacks.specs import Row, is_within
+from provision.docker_types import Row
+from provision.stacks.specs import is_within
 
 
 class Key(NamedTuple):

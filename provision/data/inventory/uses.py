@@ -9,8 +9,9 @@ from provision.access import homes
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.data.contents import DUMP
 from provision.data.snapshot import INCLUDE, DataSnapshot, declared_mounts, included_targets
+from provision.docker_types import ServiceSpec
 from provision.stacks.snapshot import Container, Mount
-from provision.stacks.specs import SCRATCH, Row, mounts
+from provision.stacks.specs import SCRATCH, mounts
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +74,9 @@ def _uses_by_containers(snapshot: DataSnapshot, node: str) -> Iterator[tuple[str
                 yield mount.source, _use_by_plain_container(container, mount)
 
 
-def _uses_by_next_task(snapshot: DataSnapshot, node: str, spec: Row) -> Iterator[tuple[str, Use]]:
+def _uses_by_next_task(
+    snapshot: DataSnapshot, node: str, spec: ServiceSpec
+) -> Iterator[tuple[str, Use]]:
     """Yield the existing sources that a service would mount if its next task started on a node."""
     has_home_elsewhere = homes.has_home(spec) and snapshot.places[spec["Name"]].node != node
     for mount in declared_mounts(spec):
@@ -90,7 +93,7 @@ def _matching_sources(template: str, sources: Collection[str]) -> list[str]:
     return [source for source in sources if re.fullmatch(pattern, source)]
 
 
-def _use_by_service(spec: Row, mount: Mount) -> Use:
+def _use_by_service(spec: ServiceSpec, mount: Mount) -> Use:
     # Docker never changes the labels of a volume, so only the service has the later ones.
     declared = mounts(spec).get(mount.target, {})
     settings = (homes.setting(spec, homes.SETTING), homes.labels_of(declared).get(homes.SETTING))

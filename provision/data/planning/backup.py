@@ -14,6 +14,7 @@ from provision.data.inventory.images import account_images
 from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.snapshot import DataSnapshot
 from provision.data.steps.saving import BackupRun, SaveData, SaveDump, SaveImages, SaveIndex
+from provision.docker_types import replicas
 from provision.notices import Notice
 from provision.verify.checks.swarm import LABEL
 
@@ -277,8 +278,8 @@ def _healthy_services(snapshot: DataSnapshot) -> list[str]:
 def _replicas_with_data(snapshot: DataSnapshot, data: Sequence[Item]) -> dict[str, dict[str, int]]:
     """Return the replicas per node of each replicated service that mounts saved data."""
     users = set(chain.from_iterable(item.users for item in data))
-    replicas = {}
+    counts = {}
     for service, spec in snapshot.specs.items():
-        if service in users and homes.replicas(spec):
-            replicas[service] = dict(snapshot.replicas_by_node(service))
-    return replicas
+        if service in users and replicas(spec):
+            counts[service] = dict(snapshot.replicas_by_node(service))
+    return counts

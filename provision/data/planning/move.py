@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection
 
-from provision.access.homes import Home, data_of, replicas
+from provision.access.homes import Home, data_of
 from provision.cluster.model.changes import Kind, Verb
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
@@ -11,6 +11,7 @@ from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.data.planning.placement import DataPlan, Group, data_effect, switch
 from provision.data.snapshot import DataSnapshot
 from provision.data.steps.placing import Reserve, SetHomes, Start, Transfer
+from provision.docker_types import replicas
 from provision.errors import UsageError, did_you_mean
 
 _SERVICE_OF_STACK = re.compile(r"[a-zA-Z0-9][\w-]*_[\w-]+", re.ASCII)

@@ -14,8 +14,9 @@ from provision.data.contents import kind_of
 from provision.data.planning.restarts import services_at_homes, with_restarts
 from provision.data.snapshot import DataSnapshot, declared_mounts
 from provision.data.steps.placing import CreateVolumes, SetHomes, Switch
+from provision.docker_types import Row, ServiceSpec, image_of, replicas
 from provision.errors import UsageError
-from provision.stacks.specs import Row, image_of, is_within, named_volumes
+from provision.stacks.specs import is_within, named_volumes
 
 
 @dataclass(frozen=True)
@@ -101,7 +102,7 @@ class Group:
         return self.members[0].node
 
     @property
-    def specs(self) -> list[Row]:
+    def specs(self) -> list[ServiceSpec]:
         """Return the Specs of the members whose services exist."""
         specs = self.snapshot.specs
         return [specs[home.service] for home in self.members if home.service in specs]
@@ -177,7 +178,9 @@ class Group:
             f"nothing was changed, because {self.names} cannot get a new home: {reason}", hint=hint
         )
 
-    def obstacle(self, node: str, specs: Sequence[Row], provided: Collection[str] = ()) -> str:
+    def obstacle(
+        self, node: str, specs: Sequence[ServiceSpec], provided: Collection[str] = ()
+    ) -> str:
         """Return the first reason why services cannot run with this data on a node, or ""."""
         snapshot = self.snapshot
         answers = node in snapshot.copies
@@ -203,7 +206,7 @@ class Group:
                 return obstacle
         return ""
 
-    def _conflicting_volume(self, node: str, spec: Row) -> str:
+    def _conflicting_volume(self, node: str, spec: ServiceSpec) -> str:
         """Return an obstacle if a volume should bind a folder, but the node's leads elsewhere."""
         for mount in named_volumes(spec):
             wanted = homes.declared_source(mount)
@@ -214,7 +217,9 @@ class Group:
                 return f"has a volume {mount['Source']} that does not lead to {wanted}"
         return ""
 
-    def _missing_read_only_mount(self, node: str, spec: Row, provided: Collection[str]) -> str:
+    def _missing_read_only_mount(
+        self, node: str, spec: ServiceSpec, provided: Collection[str]
+    ) -> str:
         """Return an obstacle if a service reads files at its home that the node would not have."""
         snapshot = self.snapshot
         for source in homes.read_only(spec):
@@ -226,7 +231,7 @@ class Group:
                     return f"lacks {source}, which is mounted read-only and is not copied"
         return ""
 
-    def _missing_image(self, node: str, spec: Row) -> str:
+    def _missing_image(self, node: str, spec: ServiceSpec) -> str:
         """Return an obstacle if the node lacks an image that the home did not get by a pull."""
         image = image_of(spec)
         holders = self.snapshot.images.get(image, {})
@@ -321,7 +326,7 @@ class Group:
         spec = snapshot.specs.get(service)
         if not spec:
             return False
-        if not homes.replicas(spec):  # It is global, a job, or scaled to 0.
+        if not replicas(spec):  # It is global, a job, or scaled to 0.
             return False
         if homes.data_of(spec):  # It would leave the data behind that it writes itself.
             return False

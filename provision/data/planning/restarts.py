@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
+from provision import docker_types
 from provision.access import homes
 from provision.access.homes import Home
 from provision.agent.cluster.survey.stored import ANONYMOUS
@@ -17,9 +18,10 @@ from provision.data.snapshot import DataSnapshot
 from provision.data.steps.looking import LookAgain
 from provision.data.steps.placing import Follow, SetHomes, Start, Stop, Switch, Tie
 from provision.data.steps.waiting import AwaitServices
+from provision.docker_types import ServiceSpec, constraints
 from provision.errors import UsageError
 from provision.stacks.snapshot import Container
-from provision.stacks.specs import SCRATCH, Row, is_disposable, mounts
+from provision.stacks.specs import SCRATCH, is_disposable, mounts
 
 
 @dataclass(frozen=True)
@@ -140,7 +142,7 @@ def services_at_homes(snapshot: DataSnapshot, members: Sequence[Home]) -> set[st
     home_constraints = {homes.constraint(service) for service in owners}
     services = set()
     for service, spec in snapshot.specs.items():
-        is_constrained = any(text in home_constraints for text in homes.constraints(spec))
+        is_constrained = any(text in home_constraints for text in constraints(spec))
         if service in owners or is_constrained:
             services.add(service)
     return services
@@ -213,16 +215,16 @@ def _keep_in_place(snapshot: DataSnapshot, members: Sequence[Home], users: _User
 def _replicas_to_pin(snapshot: DataSnapshot, service: str) -> Counter[str]:
     """Return a service's replicas per node, or none if a restart cannot send them elsewhere."""
     spec = snapshot.specs[service]
-    if not homes.replicas(spec):  # It is global, or scaled to 0.
+    if not docker_types.replicas(spec):  # It is global, or scaled to 0.
         return Counter()
-    runs_at_a_home = any(homes.is_constraint(text) for text in homes.constraints(spec))
+    runs_at_a_home = any(homes.is_constraint(text) for text in constraints(spec))
     is_pinned = bool(homes.setting(spec, rules.PIN))
     if runs_at_a_home or is_pinned:
         return Counter()
     return snapshot.replicas_by_node(service)
 
 
-def _is_start_first(spec: Row) -> bool:
+def _is_start_first(spec: ServiceSpec) -> bool:
     """Return whether an update starts a service's new task before it stops the old one."""
     update_config = spec.get("UpdateConfig") or {}
     return update_config.get("Order") == "start-first"

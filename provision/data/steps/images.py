@@ -21,9 +21,9 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.data.contents import Backup, Part
 from provision.data.observe import observe_swarm
+from provision.docker_types import ServiceSpec, container, image_of
 from provision.notices import Notice
 from provision.stacks.releases import History
-from provision.stacks.specs import Spec, container, image_of
 from provision.stacks.steps.waiting import FAILED_PULL
 from provision.terminal import clean
 from provision.waiting import attempts
@@ -123,7 +123,7 @@ def _replace_images(operation: Operation, images: dict[str, str], saved: dict[st
             )
 
 
-def _with_image(tags: dict[str, str], spec: Spec) -> Spec:
+def _with_image(tags: dict[str, str], spec: ServiceSpec) -> ServiceSpec:
     spec = copy.deepcopy(spec)
     container(spec)["Image"] = tags.get(image_of(spec), image_of(spec))
     return spec

@@ -11,13 +11,14 @@ from provision.access.view import Node
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.data.snapshot import DataSnapshot, declared_mounts
+from provision.docker_types import ServiceSpec
 from provision.errors import ProvisionError
 from provision.notices import Notice
 from provision.stacks import final_look
 from provision.stacks.final_look import Sight
 from provision.stacks.observe import read_container
 from provision.stacks.snapshot import Container, Mount
-from provision.stacks.specs import Row, mounts
+from provision.stacks.specs import mounts
 from provision.terminal import clean
 
 
@@ -85,7 +86,7 @@ class LookAgain(Step[Operation]):
         return Sight(tasks, answers, self.before.specs)
 
 
-def _mounts_of(spec: Row, sources: Collection[str]) -> Iterator[Mount]:
+def _mounts_of(spec: ServiceSpec, sources: Collection[str]) -> Iterator[Mount]:
     """Yield the mounts of these sources that all tasks of a service should have."""
     for mount in declared_mounts(spec):
         is_template = "{{" in mounts(spec)[mount.target]["Source"]

@@ -23,7 +23,8 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.data.contents import Backup, Part
 from provision.data.steps.waiting import wait_until_running
-from provision.stacks.specs import Row, Spec, with_mounts
+from provision.docker_types import MountSpec, Row
+from provision.stacks.specs import with_mounts
 from provision.stacks.steps.data import KeepOptions, KeepVolume
 from provision.terminal import clean
 
@@ -136,7 +137,7 @@ def _why_kept(step: KeepVolume) -> str:
     return f"so far anonymous, at {step.target}"
 
 
-def add_mounts(engine: Engine, service: str, mounts: Sequence[Spec]) -> None:
+def add_mounts(engine: Engine, service: str, mounts: Sequence[MountSpec]) -> None:
     """Give a service, and its version for a rollback, mounts that say where its files are."""
     amend(engine, service, partial(with_mounts, replacements=mounts))
 

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from provision.access.homes import Homes, has_home, replicas
+from provision.access.homes import Homes, has_home
 from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.agent.docker.service_state import assess
 from provision.cluster.placement import pins
@@ -13,6 +13,7 @@ from provision.cluster.steps.step import Step
 from provision.cluster.swarm.drain import latest_error
 from provision.data.observe import observe
 from provision.data.snapshot import DataSnapshot
+from provision.docker_types import replicas
 from provision.errors import MachineError
 from provision.notices import Notice
 from provision.stacks.specs import mounts

@@ -4,12 +4,18 @@ import copy
 from collections.abc import Collection
 from dataclasses import replace
 
-from provision.access.homes import replicas
 from provision.agent.docker.service_state import is_server
 from provision.agent.docker.stack_specs import keep_earlier_sources
 from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
+from provision.docker_types import (
+    ServiceSpec,
+    container,
+    image_of,
+    replicas,
+    restart_condition,
+)
 from provision.notices import Notice
 from provision.stacks.planning import objects, volumes
 from provision.stacks.planning.earlier_releases.carry_over import carry_over, is_carried_over
@@ -21,7 +27,7 @@ from provision.stacks.planning.review import reviewed
 from provision.stacks.planning.rollout import Rollout
 from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, changes, container, image_of, mounts, replaces_tasks
+from provision.stacks.specs import changes, mounts, replaces_tasks
 from provision.stacks.steps import Step
 from provision.stacks.steps.history import Amend, Record, RecordFirst, Select
 from provision.stacks.steps.images import NoteVolumes, unmounted_note
@@ -126,7 +132,7 @@ def _carried_over(plan: StackPlan, stack: Stack, images: Images) -> Stack:
     return carry_over(stack, snapshot.live, long_running, plan.warn)
 
 
-def _gets_new_tasks(snapshot: StackSnapshot, spec: Row) -> bool:
+def _gets_new_tasks(snapshot: StackSnapshot, spec: ServiceSpec) -> bool:
     """Return whether a service's tasks are replaced, or have never worked in this version."""
     name = spec["Name"]
     if name not in snapshot.live:
@@ -214,9 +220,9 @@ def _record_release(snapshot: StackSnapshot, stack: Stack) -> Record:
     return Record(_service_names(stack), stack.dependencies, once=may_be_unfinished)
 
 
-def _runs_once(spec: Row) -> bool:
+def _runs_once(spec: ServiceSpec) -> bool:
     """Return whether a service has replicas that never restart, and is no server."""
-    never_restarts = spec["TaskTemplate"].get("RestartPolicy", {}).get("Condition") == "none"
+    never_restarts = restart_condition(spec) == "none"
     return never_restarts and bool(replicas(spec)) and not is_server(spec)
 
 

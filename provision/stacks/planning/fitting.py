@@ -7,16 +7,23 @@ import copy
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
 
 from provision import grouping
-from provision.access.homes import constraints, replicas
 from provision.cluster.survey.answers import meets
 from provision.compose.stack import Stack
+from provision.docker_types import (
+    PortConfig,
+    ServiceSpec,
+    attachments,
+    constraints,
+    container,
+    declared_ports,
+    replicas,
+    update_configs,
+)
 from provision.stacks.planning.earlier_releases.carry_over import UNTIL, is_carried_over
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, Spec, container
 
 
 def fit(stack: Stack, snapshot: StackSnapshot, warn: Callable[[str], None]) -> Stack:
@@ -60,22 +67,22 @@ def _avoid_routing_mesh(stack: Stack, snapshot: StackSnapshot, warn: Callable[[s
         )
 
 
-def _was_adapted(spec: Row, old: Row | None) -> bool:
+def _was_adapted(spec: ServiceSpec, old: ServiceSpec | None) -> bool:
     """Return whether a service already runs without IPVS, with each port that would need it."""
     if old is None or old["EndpointSpec"].get("Mode") != "dnsrr":
         return False
-    published = old["EndpointSpec"].get("Ports") or ()
+    published = declared_ports(old)
     return all({**port, "PublishMode": "host"} in published for port in _ingress_ports(spec))
 
 
-def _fits_host_mode(spec: Row, snapshot: StackSnapshot) -> bool:
+def _fits_host_mode(spec: ServiceSpec, snapshot: StackSnapshot) -> bool:
     """Return whether all replicas can run with ports in mode host, which allow one per node."""
     if not _ingress_ports(spec):
         return True
     return (replicas(spec) or 0) <= _count_usable_nodes(spec, snapshot)
 
 
-def _keeps_virtual_address(spec: Row, old: Row | None) -> bool:
+def _keeps_virtual_address(spec: ServiceSpec, old: ServiceSpec | None) -> bool:
     """Return whether a carried-over service has worked with mode vip.
 
     With a port in mode ingress, which cannot answer, it never has.
@@ -85,7 +92,7 @@ def _keeps_virtual_address(spec: Row, old: Row | None) -> bool:
 
 
 def _warn_of_dead_ports(
-    spec: Row, without_ipvs: Sequence[str], warn: Callable[[str], None]
+    spec: ServiceSpec, without_ipvs: Sequence[str], warn: Callable[[str], None]
 ) -> None:
     """Warn of a service's ports that need the routing mesh, which some nodes lack."""
     ports = _ingress_ports(spec)
@@ -99,38 +106,38 @@ def _warn_of_dead_ports(
     )
 
 
-def _in_host_mode(port: Mapping[str, Any]) -> str:
+def _in_host_mode(port: PortConfig) -> str:
     """Return the entry of a Compose file that publishes a port without the routing mesh."""
     published = f", published: {port['PublishedPort']}" if "PublishedPort" in port else ""
     protocol = "" if port["Protocol"] == "tcp" else f", protocol: {port['Protocol']}"
     return f"{{target: {port['TargetPort']}{published}{protocol}, mode: host}}"
 
 
-def _fit_update_order(spec: Spec, snapshot: StackSnapshot, warn: Callable[[str], None]) -> None:
+def _fit_update_order(
+    spec: ServiceSpec, snapshot: StackSnapshot, warn: Callable[[str], None]
+) -> None:
     """Replace start-first where the new task would wait forever for the old one's port."""
-    ports = spec["EndpointSpec"].get("Ports", ())
-    host_ports = [port for port in ports if port["PublishMode"] == "host"]
+    host_ports = [port for port in declared_ports(spec) if port["PublishMode"] == "host"]
     if not any(port.get("PublishedPort") for port in host_ports):
         return
     count = replicas(spec)
     has_free_node = count is not None and count < _count_usable_nodes(spec, snapshot)
     if has_free_node:
         return
-    for key in ("UpdateConfig", "RollbackConfig"):
-        if spec.get(key, {}).get("Order") == "start-first":
-            spec[key]["Order"] = "stop-first"
+    for config in update_configs(spec):
+        if config.get("Order") == "start-first":
+            config["Order"] = "stop-first"
             warn(
                 f"service {spec['Name']} uses stop-first instead of start-first, because no node "
                 "has its port free for another task"
             )
 
 
-def _ingress_ports(spec: Row) -> list[dict[str, Any]]:
-    ports = spec["EndpointSpec"].get("Ports", ())
-    return [port for port in ports if port["PublishMode"] == "ingress"]
+def _ingress_ports(spec: ServiceSpec) -> list[PortConfig]:
+    return [port for port in declared_ports(spec) if port["PublishMode"] == "ingress"]
 
 
-def _count_usable_nodes(spec: Row, snapshot: StackSnapshot) -> int:
+def _count_usable_nodes(spec: ServiceSpec, snapshot: StackSnapshot) -> int:
     """Return the number of active nodes that meet a service's constraints."""
     count = 0
     for _, node in snapshot.layout.entries:
@@ -141,7 +148,7 @@ def _count_usable_nodes(spec: Row, snapshot: StackSnapshot) -> int:
 
 
 def warn_of_new_addresses(
-    plan: StackPlan, stack: Stack, specs: Mapping[str, Row], restarted: Collection[str]
+    plan: StackPlan, stack: Stack, specs: Mapping[str, ServiceSpec], restarted: Collection[str]
 ) -> None:
     """Name the services that may remember the address of a task that is replaced.
 
@@ -164,13 +171,13 @@ def warn_of_new_addresses(
             )
 
 
-def _may_be_client(stack: Stack, client: Row, server: Row) -> bool:
+def _may_be_client(stack: Stack, client: ServiceSpec, server: ServiceSpec) -> bool:
     """Return whether a service shares a network with another one, and seems to connect to it."""
     if _networks(client).isdisjoint(_networks(server)):
         return False
     if server["Name"] in stack.dependencies.get(client["Name"], ()):
         return True
-    may_be_proxy = client["EndpointSpec"].get("Ports") and not server["EndpointSpec"].get("Ports")
+    may_be_proxy = declared_ports(client) and not declared_ports(server)
     if may_be_proxy:
         return True
     # The client's settings may have the server's name, with or without that of the stack.
@@ -179,7 +186,6 @@ def _may_be_client(stack: Stack, client: Row, server: Row) -> bool:
     return bool(re.search(rf"(\b|_){re.escape(short_name)}\b", settings))
 
 
-def _networks(spec: Row) -> set[str]:
+def _networks(spec: ServiceSpec) -> set[str]:
     """Return the networks in which a service can be found by its name."""
-    attachments = spec["TaskTemplate"].get("Networks") or ()
-    return {attachment["Target"] for attachment in attachments} - {"host"}
+    return {attachment["Target"] for attachment in attachments(spec)} - {"host"}

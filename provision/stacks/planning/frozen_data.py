@@ -7,9 +7,9 @@ from dataclasses import dataclass
 
 from provision.access import homes
 from provision.cluster.placement.rules import allowed
+from provision.docker_types import ServiceSpec, constraints, replicas, service_labels, set_label
 from provision.stacks.planning.home_rules import why_one_per_node
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Spec
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,9 +22,9 @@ class _EarlierData:
 
 def freeze(
     snapshot: StackSnapshot,
-    spec: Spec,
+    spec: ServiceSpec,
     former: str,
-    specs: Mapping[str, Spec],
+    specs: Mapping[str, ServiceSpec],
     orphans: Collection[str],
 ) -> None:
     """Label a service with those of its read-only mounts that have been its data.
@@ -34,7 +34,7 @@ def freeze(
         specs: all wanted services.
         orphans: the running services that the files lack.
     """
-    spec["Labels"].pop(homes.FROZEN, None)  # A release has the label of its time.
+    service_labels(spec).pop(homes.FROZEN, None)  # A release has the label of its time.
     earlier = _data_of_former_writer(snapshot, former, specs) or _earlier_data(snapshot, former)
     if earlier is None and former not in snapshot.running:
         earlier = _data_of_former_reader(snapshot, spec, orphans)
@@ -48,7 +48,7 @@ def freeze(
         if was_data and not is_still_written:
             frozen.add(source)
     if frozen:
-        spec["Labels"][homes.FROZEN] = json.dumps(sorted(frozen))
+        set_label(spec, homes.FROZEN, json.dumps(sorted(frozen)))
 
 
 def _earlier_data(snapshot: StackSnapshot, service: str) -> _EarlierData | None:
@@ -60,7 +60,7 @@ def _earlier_data(snapshot: StackSnapshot, service: str) -> _EarlierData | None:
     if old and home and _was_kept_away(snapshot, old, home):
         return _EarlierData(home.node, home.data)
     if old:
-        is_single = homes.replicas(old) == 1
+        is_single = replicas(old) == 1
         return _EarlierData(snapshot.last_node(service), homes.data_of(old)) if is_single else None
     if home and (home.node in snapshot.silent or home.is_on(home.node, snapshot.copies)):
         return _EarlierData(home.node, home.data)
@@ -68,14 +68,14 @@ def _earlier_data(snapshot: StackSnapshot, service: str) -> _EarlierData | None:
 
 
 def _data_of_former_writer(
-    snapshot: StackSnapshot, service: str, specs: Mapping[str, Spec]
+    snapshot: StackSnapshot, service: str, specs: Mapping[str, ServiceSpec]
 ) -> _EarlierData | None:
     """Return the data that a reader has followed to another's home, which no longer includes it."""
     old = snapshot.running.get(service)
     if old is None or homes.has_home(old):
         return None
     for writer, home in snapshot.layout.records.items():
-        if writer in specs and homes.constraint(writer) in homes.constraints(old):
+        if writer in specs and homes.constraint(writer) in constraints(old):
             still_mounted = [*homes.data_of(specs[writer], disposable=True)]
             still_mounted += homes.read_only(specs[writer])
             given_up = set(home.data).difference(snapshot.overlapping(home.data, still_mounted))
@@ -85,7 +85,7 @@ def _data_of_former_writer(
 
 
 def _data_of_former_reader(
-    snapshot: StackSnapshot, spec: Spec, orphans: Collection[str]
+    snapshot: StackSnapshot, spec: ServiceSpec, orphans: Collection[str]
 ) -> _EarlierData | None:
     """Return the frozen data that a new service reads, of a service that it may replace.
 
@@ -98,16 +98,16 @@ def _data_of_former_reader(
     return None
 
 
-def _was_kept_away(snapshot: StackSnapshot, spec: Spec, home: homes.Home) -> bool:
+def _was_kept_away(snapshot: StackSnapshot, spec: ServiceSpec, home: homes.Home) -> bool:
     """Return whether a reader's settings have cost it a home that still has the data."""
     if homes.data_of(spec) or _may_stay(snapshot, spec, home.node):
         return False
     return home.is_on(home.node, snapshot.copies)
 
 
-def _may_stay(snapshot: StackSnapshot, spec: Spec, node: str) -> bool:
+def _may_stay(snapshot: StackSnapshot, spec: ServiceSpec, node: str) -> bool:
     """Return whether the files let a service run on one node. A reader is free to leave it."""
-    count = homes.replicas(spec)
+    count = replicas(spec)
     if count is None or not node:
         return False
     if count > 1 and why_one_per_node(spec):

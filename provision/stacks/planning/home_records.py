@@ -3,8 +3,9 @@
 from collections.abc import Collection
 from dataclasses import replace
 
-from provision.access.homes import Copies, Copy, Home, Spec, data_of, has_home, replicas
+from provision.access.homes import Copies, Copy, Home, data_of, has_home
 from provision.cluster.placement.rules import allowed
+from provision.docker_types import ServiceSpec, replicas, service_labels
 from provision.errors import UsageError
 from provision.notices import Notice
 from provision.stacks.planning.known_data import KnownData, refuse_silent_holders
@@ -36,7 +37,7 @@ class HomeRecords:
         self.waiting: dict[str, str] = {}
         self.advice: str | None = None
 
-    def home_for(self, spec: Spec) -> Home | None:
+    def home_for(self, spec: ServiceSpec) -> Home | None:
         """Return a service's home after the plan, or None. Raises UsageError for a refusal."""
         service = self._service_data(spec)
         if not service.sources:
@@ -64,7 +65,7 @@ class HomeRecords:
             return self._record(service, home.node)
         return home
 
-    def _service_data(self, spec: Spec) -> ServiceData:
+    def _service_data(self, spec: ServiceSpec) -> ServiceData:
         """Return a service with its local data. Data that is remote on any node needs no home."""
         copies = _copies_of(data_of(spec), self._known.copies)
         local_sources = set(data_of(spec))
@@ -112,7 +113,7 @@ class HomeRecords:
             if not has_home(old):  # It may have written elsewhere since.
                 return False
             # If a deployment has stopped it, a record without a token may be that of other data.
-            return bool(home.token) or STOPPED not in old["Labels"]
+            return bool(home.token) or STOPPED not in service_labels(old)
         if service.answers(home.node):
             return mounted_part.is_on(home.node, service.copies)
         # A node that does not answer may come back with the data, unless it has left the swarm.
@@ -129,7 +130,7 @@ class HomeRecords:
     def _is_unfinished(self, home: Home) -> bool:
         """Return whether a deployment ended between the record of a home and its node's label."""
         old = self._layout.specs.get(home.service)
-        is_absent_or_stopped = not old or STOPPED in old["Labels"]
+        is_absent_or_stopped = not old or STOPPED in service_labels(old)
         return is_absent_or_stopped and not self._layout.labeled(home.service)
 
     def _refuse_missing_disk(self, service: ServiceData) -> None:

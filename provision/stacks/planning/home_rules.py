@@ -2,24 +2,16 @@
 
 from collections.abc import Collection
 
-from provision.access.homes import (
-    DISPOSABLE,
-    SETTING,
-    SHARED,
-    Spec,
-    data_of,
-    has_home,
-    replicas,
-    setting,
-)
+from provision.access.homes import DISPOSABLE, SETTING, SHARED, data_of, has_home, setting
 from provision.agent.cluster.data import STACK_FOLDERS
+from provision.docker_types import ServiceSpec, placement_of, replicas, service_labels
 from provision.errors import UsageError
 from provision.stacks.planning.known_data import KnownData
 from provision.stacks.planning.volumes import kept_volumes
 from provision.stacks.specs import STOPPED, is_within, overlapping, ports
 
 
-def needs_home(spec: Spec) -> bool:
+def needs_home(spec: ServiceSpec) -> bool:
     """Return whether a new service gets a home. Raises UsageError for a misspelled setting."""
     value = setting(spec, SETTING)
     if value not in ("", DISPOSABLE, SHARED):
@@ -37,7 +29,7 @@ def needs_home(spec: Spec) -> bool:
     return _has_stack_folder(data)
 
 
-def may_have_home(known: KnownData, spec: Spec) -> bool:
+def may_have_home(known: KnownData, spec: ServiceSpec) -> bool:
     """Return whether a service needs a home, or has more replicas for data in one place."""
     count = replicas(spec)
     data = data_of(spec)
@@ -62,11 +54,10 @@ def may_have_home(known: KnownData, spec: Spec) -> bool:
     return _has_data_in_one_place(known, spec)
 
 
-def why_one_per_node(spec: Spec) -> str:
+def why_one_per_node(spec: ServiceSpec) -> str:
     """Return the setting that keeps a service's replicas from sharing one node, or ""."""
     count = replicas(spec) or 0
-    placement = spec["TaskTemplate"].get("Placement") or {}
-    limit = placement.get("MaxReplicas")
+    limit = placement_of(spec).get("MaxReplicas")
     if limit and limit < count:
         return "max_replicas_per_node"
     if any(port["PublishMode"] == "host" for port in ports(spec)):
@@ -78,8 +69,8 @@ def _has_stack_folder(data: Collection[str]) -> bool:
     return any(is_within(source, STACK_FOLDERS) for source in data)
 
 
-def _is_stopped_by_deployment(spec: Spec) -> bool:
-    return STOPPED in spec["Labels"]
+def _is_stopped_by_deployment(spec: ServiceSpec) -> bool:
+    return STOPPED in service_labels(spec)
 
 
 def _is_empty_everywhere(known: KnownData, data: Collection[str]) -> bool:
@@ -96,14 +87,14 @@ def _is_empty_everywhere(known: KnownData, data: Collection[str]) -> bool:
     return True
 
 
-def _has_data_per_node(old: Spec, new: Spec) -> bool:
+def _has_data_per_node(old: ServiceSpec, new: ServiceSpec) -> bool:
     """Return whether a service already mounts all its data, with no home and no single replica."""
     if has_home(old) or replicas(old) == 1:
         return False
     return data_of(new).keys() <= data_of(old).keys()
 
 
-def _has_data_in_one_place(known: KnownData, spec: Spec) -> bool:
+def _has_data_in_one_place(known: KnownData, spec: ServiceSpec) -> bool:
     """Return whether the data of a service with several replicas already belongs on one node."""
     if _shares_data_with_a_home(known, spec):
         return True
@@ -118,7 +109,7 @@ def _has_data_in_one_place(known: KnownData, spec: Spec) -> bool:
     return any(home.service.startswith(prefix) for home in homes)
 
 
-def _shares_data_with_a_home(known: KnownData, spec: Spec) -> bool:
+def _shares_data_with_a_home(known: KnownData, spec: ServiceSpec) -> bool:
     """Return whether the home of this or another service of the stack has some of its data."""
     services = {spec["Name"], *known.snapshot.running, *known.planned_homes}
     homes = [*known.planned_homes.values(), *known.snapshot.layout.records.values()]
@@ -126,7 +117,7 @@ def _shares_data_with_a_home(known: KnownData, spec: Spec) -> bool:
     return any(overlapping(data_of(spec), home.data) for home in homes_of_stack)
 
 
-def _continues_with_its_data(known: KnownData, old: Spec, new: Spec) -> bool:
+def _continues_with_its_data(known: KnownData, old: ServiceSpec, new: ServiceSpec) -> bool:
     """Return whether a running service has a home, or already has some of its new data at hand."""
     data = data_of(new)
     if has_home(old):

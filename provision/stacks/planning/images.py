@@ -13,6 +13,7 @@ from provision.agent.docker.stack_specs import IMAGE_LABEL
 from provision.cluster.images.availability import Fault, Resolved
 from provision.cluster.images.names import PLAIN_LABEL, is_version_of, plain_name, version_name
 from provision.cluster.placement.rules import allowed, candidates
+from provision.docker_types import ServiceSpec, container, image_of, service_labels, set_label
 from provision.errors import TaskFailed
 from provision.notices import Notice
 from provision.stacks.planning.deliveries import Build, deliver
@@ -20,7 +21,7 @@ from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.stored_images import StoredImages
 from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import AskImage, AskRegistry, Image
-from provision.stacks.specs import Row, Spec, container, image_of, short_name
+from provision.stacks.specs import short_name
 from provision.stacks.steps import Step
 from provision.stacks.steps.images import ForgetPush
 
@@ -44,13 +45,13 @@ def _unknown_origin_reason(fault: Fault) -> str:
     )
 
 
-def written_name(spec: Row) -> str:
+def written_name(spec: ServiceSpec) -> str:
     """Return a service's image as its file names it."""
-    labels = spec.get("Labels") or {}
+    labels = service_labels(spec)
     return str(labels.get(IMAGE_LABEL) or image_of(spec))
 
 
-def pinned_name(spec: Row) -> str:
+def pinned_name(spec: ServiceSpec) -> str:
     """Return the tag in a service's file if the service runs one exact image of it, or ""."""
     image = image_of(spec)
     written = written_name(spec)
@@ -85,7 +86,7 @@ class Images:
         self._builds: dict[str, Build] = {}
         """The chosen builds, by their versions."""
 
-    def choose(self, specs: Iterable[Spec]) -> None:
+    def choose(self, specs: Iterable[ServiceSpec]) -> None:
         """Apply new builds and --resolve-image. All other services keep the image that they run."""
         specs = [spec for spec in specs if not _is_exact(image_of(spec))]
         new_versions = {}
@@ -102,14 +103,14 @@ class Images:
             container(spec)["Image"] = new_versions.get(full_name(image), image)
             if self._already_runs_image(spec):
                 old = self._snapshot.running[spec["Name"]]
-                if PLAIN_LABEL in old["Labels"]:
-                    spec["Labels"][PLAIN_LABEL] = "true"
+                if PLAIN_LABEL in service_labels(old):
+                    set_label(spec, PLAIN_LABEL, "true")
 
-    def _already_runs_image(self, spec: Row) -> bool:
+    def _already_runs_image(self, spec: ServiceSpec) -> bool:
         old = self._snapshot.running.get(spec["Name"])
         return old is not None and image_of(old) == image_of(spec)
 
-    def _image_for(self, spec: Row) -> str:
+    def _image_for(self, spec: ServiceSpec) -> str:
         """Return the image that a service gets for the plain name in its file."""
         image = image_of(spec)
         name = full_name(image)
@@ -128,7 +129,7 @@ class Images:
             return self._with_required_digest(image)
         return image
 
-    def _image_for_unchanged_name(self, spec: Row, name: str, running_image: str) -> str:
+    def _image_for_unchanged_name(self, spec: ServiceSpec, name: str, running_image: str) -> str:
         """Return the image that a service runs, unless another build was pushed under its name."""
         if not self._has_name_moved(spec["Name"], name, running_image):
             return running_image
@@ -178,7 +179,7 @@ class Images:
             )
         return f"{image}@{answer.digest}"
 
-    def _local_build(self, spec: Row, name: str) -> str:
+    def _local_build(self, spec: ServiceSpec, name: str) -> str:
         """Return the version of the build that was pushed under a name, or ""."""
         if not self._stored.is_local(name):
             return ""
@@ -205,7 +206,7 @@ class Images:
         self._builds[version] = build
         return version
 
-    def pin(self, specs: Iterable[Spec]) -> None:
+    def pin(self, specs: Iterable[ServiceSpec]) -> None:
         """Give services whose tasks are replaced anyway the exact names of today's images."""
         for spec in specs:
             self._pin(spec)
@@ -215,7 +216,7 @@ class Images:
                 + reason
             )
 
-    def _pin(self, spec: Spec) -> None:
+    def _pin(self, spec: ServiceSpec) -> None:
         """Pin a service's image as --resolve-image says, unless it has a version already."""
         written = written_name(spec)
         if _is_exact(written) or not _is_same_name(image_of(spec), written):
@@ -228,7 +229,7 @@ class Images:
             else:
                 self._pin_plain_name(spec)
 
-    def _pin_plain_name(self, spec: Spec) -> None:
+    def _pin_plain_name(self, spec: ServiceSpec) -> None:
         """Give a service the build that the nodes have, or else the registry's digest."""
         written = written_name(spec)
         name = full_name(written)
@@ -239,13 +240,13 @@ class Images:
         version = self._local_build(spec, name)
         if version:
             container(spec)["Image"] = version
-            spec["Labels"][PLAIN_LABEL] = "true"
+            set_label(spec, PLAIN_LABEL, "true")
             return
         if self._stored.is_local(name) and self._stored.is_trusted(spec, name):
             return  # The nodes' builds differ, but still have priority over the registry's.
         self._pin_to_digest(spec)
 
-    def _pin_to_digest(self, spec: Spec) -> None:
+    def _pin_to_digest(self, spec: ServiceSpec) -> None:
         """Give a service the registry's digest, or else its present one, or else the nodes'."""
         written = written_name(spec)
         name = full_name(written)
@@ -262,7 +263,7 @@ class Images:
                 Notice.note(f"service {spec['Name']} gets the image that {written} now names")
             )
 
-    def previous(self, spec: Row) -> str:
+    def previous(self, spec: ServiceSpec) -> str:
         """Return the exact name of what a service runs under a plain name, or ""."""
         name = full_name(image_of(spec))
         if _is_exact(name) or not _is_same_name(name, written_name(spec)):
@@ -287,7 +288,7 @@ class Images:
                 in_use.append(_ImageInUse(task.node, task.image_id, image))
         return in_use
 
-    def details(self, spec: Row, *, pulls: bool) -> Image | None:
+    def details(self, spec: ServiceSpec, *, pulls: bool) -> Image | None:
         """Return what a service's image declares, or None if that is unknown.
 
         Parameters:
@@ -305,7 +306,7 @@ class Images:
         details: Image | None = self._plan.ask(AskImage(name, node))
         return details
 
-    def _node_to_pull_on(self, spec: Row) -> str:
+    def _node_to_pull_on(self, spec: ServiceSpec) -> str:
         """Return the node that answers and is most likely to run a service, or ""."""
         snapshot = self._snapshot
         last_node = snapshot.last_node(spec["Name"])
@@ -314,7 +315,7 @@ class Images:
                 return node
         return ""
 
-    def add_command(self, spec: Spec, *, pulls: bool) -> None:
+    def add_command(self, spec: ServiceSpec, *, pulls: bool) -> None:
         """Give a service with ``entrypoint: []`` its image's command, which Swarm would drop.
 
         This is only for services whose file sets no ``command``.
@@ -327,10 +328,10 @@ class Images:
             command = image.command
         else:  # While the image is unknown, the service keeps the command that it has.
             present_spec = self._snapshot.running.get(spec["Name"], spec)
-            command = container(present_spec).get("Args", ())
+            command = container(present_spec).get("Args") or ()
         container(spec)["Args"] = list(command)
 
-    def present_name(self, spec: Row) -> str:
+    def present_name(self, spec: ServiceSpec) -> str:
         """Return the name that a service's image has before any step has run."""
         build = self._builds.get(image_of(spec))
         if build:
@@ -339,7 +340,7 @@ class Images:
                     return alias
         return image_of(spec)
 
-    def deliveries(self, specs: Iterable[Row]) -> Iterator[Step]:
+    def deliveries(self, specs: Iterable[ServiceSpec]) -> Iterator[Step]:
         """Yield the steps that bring builds to the nodes that may run them."""
         specs = list(specs)
         needed_on: dict[str, set[str]] = {}
@@ -351,7 +352,7 @@ class Images:
         for name in self._settled_names(specs):
             yield ForgetPush(name)
 
-    def _settled_names(self, specs: Collection[Row]) -> list[str]:
+    def _settled_names(self, specs: Collection[ServiceSpec]) -> list[str]:
         """Return the names that get another image, and for which no other service is waiting."""
         new_images = {}
         for spec in specs:

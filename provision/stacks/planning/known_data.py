@@ -3,8 +3,9 @@
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from provision.access.homes import Copies, Home, Spec, data_of, read_only
+from provision.access.homes import Copies, Home, data_of, read_only
 from provision.cluster.placement.rules import allowed
+from provision.docker_types import ServiceSpec
 from provision.errors import UsageError
 from provision.stacks.planning.volume_options import missing_externals
 from provision.stacks.snapshot import StackSnapshot
@@ -25,15 +26,15 @@ class KnownData:
     renamed: Mapping[str, str]
     planned_homes: dict[str, Home] = field(default_factory=dict)
 
-    def former_name(self, spec: Spec) -> str:
+    def former_name(self, spec: ServiceSpec) -> str:
         """Return the name that a service has before the plan runs."""
         return self.renamed.get(spec["Name"]) or str(spec["Name"])
 
-    def old_spec(self, spec: Spec) -> Spec | None:
+    def old_spec(self, spec: ServiceSpec) -> ServiceSpec | None:
         """Return the version of a service that is in the swarm, also under its former name."""
         return self.snapshot.layout.specs.get(self.former_name(spec))
 
-    def last_node(self, spec: Spec) -> str:
+    def last_node(self, spec: ServiceSpec) -> str:
         """Return the node on which a service last ran, also under its former name, or ""."""
         return self.snapshot.last_node(self.former_name(spec))
 
@@ -63,7 +64,9 @@ def _has_source(snapshot: StackSnapshot, home: Home, source: str) -> bool:
     return any(snapshot.contains(outer, source) for outer in home.data)
 
 
-def other_homes_to_follow(known: KnownData, spec: Spec, deployed: Collection[str]) -> list[Home]:
+def other_homes_to_follow(
+    known: KnownData, spec: ServiceSpec, deployed: Collection[str]
+) -> list[Home]:
     """Return the homes from other files and stacks that a reader or a job can follow.
 
     Parameters:
@@ -86,7 +89,7 @@ def other_homes_to_follow(known: KnownData, spec: Spec, deployed: Collection[str
     return homes
 
 
-def refuse_silent_holders(known: KnownData, spec: Spec, source: str) -> None:
+def refuse_silent_holders(known: KnownData, spec: ServiceSpec, source: str) -> None:
     """Raise UsageError if data is new to a service, and a node that does not answer has it."""
     snapshot = known.snapshot
     name = spec["Name"]
@@ -112,7 +115,7 @@ def refuse_silent_holders(known: KnownData, spec: Spec, source: str) -> None:
     )
 
 
-def _possible_silent_holders(snapshot: StackSnapshot, spec: Spec, source: str) -> list[str]:
+def _possible_silent_holders(snapshot: StackSnapshot, spec: ServiceSpec, source: str) -> list[str]:
     """Return the nodes that do not answer, may have a source, and meet a service's constraints."""
     holders = snapshot.silent_holders_for(spec, source)
     if not holders and source in missing_externals(snapshot, spec):

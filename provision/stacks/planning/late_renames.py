@@ -8,11 +8,11 @@ such a second writer, but a stack of 0.8.0 may still have one.
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
-from provision.access.homes import replicas
+from provision.docker_types import ServiceSpec, replicas, service_labels
 from provision.stacks.planning import writers
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import STOPPED, Row, started_beside
+from provision.stacks.specs import STOPPED, started_beside
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +25,7 @@ class LateRename:
 
 
 def find_late_renames(
-    plan: StackPlan, specs: Mapping[str, Row], leaving: Collection[str]
+    plan: StackPlan, specs: Mapping[str, ServiceSpec], leaving: Collection[str]
 ) -> list[LateRename]:
     """Return the renames that the removal of some services finishes, and note what that loses.
 
@@ -59,14 +59,14 @@ def find_late_renames(
     return renames
 
 
-def _contested_data(snapshot: StackSnapshot, new: Row, old_name: str) -> list[str]:
+def _contested_data(snapshot: StackSnapshot, new: ServiceSpec, old_name: str) -> list[str]:
     """Return the data that a service and the one beside which it has started may yet overwrite."""
     if snapshot.services[old_name]["ID"] not in started_beside(new):
         return []
     old = snapshot.running[old_name]
     if replicas(old) == 0 or snapshot.health(new["Name"]).is_done:
         return []
-    was_interrupted = STOPPED in new["Labels"]
+    was_interrupted = STOPPED in service_labels(new)
     if replicas(new) == 0 and not was_interrupted:
         return []
     return writers.common_data(snapshot, new, old)

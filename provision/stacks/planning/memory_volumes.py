@@ -6,13 +6,14 @@ Docker keeps the options of a volume that exists, so each update would go on era
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
-from provision.access.homes import Copies, Copy, driver_of, labels_of, replicas
+from provision.access.homes import Copies, Copy, driver_of, labels_of
 from provision.agent.docker.service_state import is_job
+from provision.docker_types import MountSpec, ServiceSpec, replicas
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.service_changes import ServiceChanges, may_end_tasks
 from provision.stacks.planning.volume_options import asks_for_memory, is_in_memory
 from provision.stacks.snapshot import Container, StackSnapshot
-from provision.stacks.specs import Row, is_external, named_volumes, stack_of
+from provision.stacks.specs import is_external, named_volumes, stack_of
 from provision.stacks.steps import Step
 from provision.stacks.steps.data import AwaitStop
 from provision.stacks.steps.memory_volumes import (
@@ -35,7 +36,7 @@ class _Replacement:
     """
 
     name: str
-    mount: Row
+    mount: MountSpec
     in_memory: list[str]
     in_use: list[str]
     with_files: list[str]
@@ -53,7 +54,9 @@ class MemoryVolumes:
         leaving: the services that the plan removes.
     """
 
-    def __init__(self, plan: StackPlan, specs: Mapping[str, Row], leaving: Collection[str]) -> None:
+    def __init__(
+        self, plan: StackPlan, specs: Mapping[str, ServiceSpec], leaving: Collection[str]
+    ) -> None:
         self._plan = plan
         self._snapshot = plan.snapshot
         self._specs = specs
@@ -70,7 +73,7 @@ class MemoryVolumes:
     def names(self) -> list[str]:
         return [replacement.name for replacement in self._replacements]
 
-    def _replacement(self, mount: Row) -> _Replacement | None:
+    def _replacement(self, mount: MountSpec) -> _Replacement | None:
         """Return how a mount's volume is replaced, or None if it stays as it is."""
         snapshot = self._snapshot
         name = mount["Source"]
@@ -156,7 +159,7 @@ class MemoryVolumes:
                 yield name
 
 
-def _is_plain(mount: Row) -> bool:
+def _is_plain(mount: MountSpec) -> bool:
     return driver_of(mount) == ("local", {})
 
 
@@ -165,5 +168,5 @@ def _users(snapshot: StackSnapshot, volume: str) -> list[Container]:
     return [c for c in snapshot.containers if any(mount.source == volume for mount in c.mounts)]
 
 
-def _mounts_volume(spec: Row, volume: str) -> bool:
+def _mounts_volume(spec: ServiceSpec, volume: str) -> bool:
     return any(mount["Source"] == volume for mount in named_volumes(spec))

@@ -12,16 +12,16 @@ from dataclasses import dataclass
 from provision.access import homes
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.agent.cluster.survey.stored import may_hold_data
-from provision.agent.docker.stack_specs import EARLIER_SOURCE
 from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
+from provision.docker_types import MountSpec, ServiceSpec, replicas
 from provision.errors import DataError, Location
 from provision.notices import Notice
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.sent_files import SentFiles
 from provision.stacks.request import ProjectPath, StackRequest
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, Spec, binds, file_targets, is_within, mounts, stack_folder
+from provision.stacks.specs import binds, file_targets, is_within, mounts, stack_folder
 
 SEED = "provision.seed"
 """The label that lists the targets of mounts whose files are the first contents of data."""
@@ -39,8 +39,8 @@ _SQLITE = b"SQLite format 3\0"
 class _Bind:
     """A service's bind mount, and its line in the Compose file."""
 
-    spec: Spec
-    mount: Spec
+    spec: ServiceSpec
+    mount: MountSpec
     at: Location
 
     @property
@@ -90,7 +90,7 @@ class Mounts:
             if node_path:
                 if node_path != bind.source:
                     bind.mount["Source"] = node_path
-                    bind.mount.pop(EARLIER_SOURCE, None)
+                    bind.mount.pop("EarlierSource", None)
             elif self._is_missing_on_nodes(bind):
                 with mistakes.collect():
                     self._send(bind)
@@ -111,7 +111,7 @@ class Mounts:
                     self._require_project_path(spec, target, section.at)
         return declared
 
-    def _require_project_path(self, spec: Row, seeded_target: str, at: Location) -> None:
+    def _require_project_path(self, spec: ServiceSpec, seeded_target: str, at: Location) -> None:
         source = mounts(spec).get(seeded_target, {}).get("Source")
         if source not in self._request.paths:
             raise DataError(
@@ -175,7 +175,7 @@ class Mounts:
         for node_path in (*self._mounted_paths(bind, folder), *self._paths_of_old_home(bind)):
             if node_path == folder:
                 return folder
-            if node_path in (bind.source, bind.mount.get(EARLIER_SOURCE)):
+            if node_path in (bind.source, bind.mount.get("EarlierSource")):
                 return ""  # The nodes have it under the same path as this machine.
             if self._is_other_checkout(node_path, bind):
                 self._plan.say(
@@ -282,7 +282,7 @@ class Mounts:
 
     def _is_on_a_node(self, bind: _Bind) -> bool:
         """Return whether a mount's source exists on some node, or has to be assumed there."""
-        names = {bind.source, bind.mount.get(EARLIER_SOURCE) or bind.source}
+        names = {bind.source, bind.mount.get("EarlierSource") or bind.source}
         if names & self._data:
             return True
         exists = bool(names & self._on_nodes)
@@ -326,7 +326,7 @@ class Mounts:
             return
 
         message = f"{subject}, and which cannot be sent: {reason}"
-        waits_for_tasks = not self._request.options.detach and homes.replicas(bind.spec) != 0
+        waits_for_tasks = not self._request.options.detach and replicas(bind.spec) != 0
         if self._all_nodes_answer and waits_for_tasks:  # The deployment is certain to fail.
             raise DataError(message, at=bind.at, hint=_hint_for_unsent(bind, path))
         self._plan.warn(bind.at.hide(message))
@@ -419,7 +419,7 @@ def _ending(path: ProjectPath) -> str:
     return "".join(f"/{name}" for name in names)
 
 
-def _seeded_targets(spec: Row) -> list[str]:
+def _seeded_targets(spec: ServiceSpec) -> list[str]:
     targets = [target.strip() for target in homes.setting(spec, SEED).split(",")]
     return [posixpath.normpath(target) for target in targets if target]
 

@@ -8,15 +8,14 @@ from provision.access.homes import (
     SETTING,
     Copies,
     Copy,
-    Spec,
     data_of,
     has_home,
     listing,
     read_only,
-    replicas,
 )
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.placement.rules import candidates
+from provision.docker_types import ServiceSpec, replicas
 from provision.errors import UsageError
 from provision.stacks.planning.known_data import KnownData, other_homes_to_follow
 from provision.stacks.planning.plan import StackPlan
@@ -35,7 +34,7 @@ class ServiceData:
         permitted: the nodes that meet its constraints.
     """
 
-    spec: Spec
+    spec: ServiceSpec
     sources: Sequence[str]
     copies: Copies
     permitted: Sequence[str]
@@ -119,7 +118,7 @@ def _has_files(copies: Copies) -> bool:
     return bool(listing(copies))
 
 
-def keeps_data(wanted: Spec, running: Spec | None) -> bool:
+def keeps_data(wanted: ServiceSpec, running: ServiceSpec | None) -> bool:
     """Return whether a single replica without a home already writes to all the wanted data."""
     if running is None or has_home(running):
         return False

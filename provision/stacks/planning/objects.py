@@ -1,13 +1,15 @@
 """Plan the networks, secrets and configs of a stack."""
 
 from collections.abc import Collection, Iterable, Iterator
+from typing import Any
 
 from provision.agent.docker.stack_parts import CREATE_COMMANDS, conflict, unused_versions
 from provision.compose.conflicts import SwarmObjects
 from provision.compose.stack import Stack
+from provision.docker_types import Row
 from provision.errors import TaskFailed
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, Spec, stack_of
+from provision.stacks.specs import stack_of
 from provision.stacks.steps.objects import Create, RemoveUnused
 from provision.verify.checks.network import MTU_OPTION
 
@@ -48,7 +50,7 @@ def _by_kind_and_name(objects: SwarmObjects) -> dict[str, dict[str, Row]]:
     }
 
 
-def _with_mtu(network: Spec, mtu: int) -> Spec:
+def _with_mtu(network: dict[str, Any], mtu: int) -> dict[str, Any]:
     """Return an overlay network with the cluster's MTU, unless its own options have another."""
     is_overlay = network.get("Driver", "overlay") == "overlay"
     if not (mtu and is_overlay):

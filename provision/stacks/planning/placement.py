@@ -7,26 +7,23 @@
 import re
 from collections.abc import Collection, Mapping, Sequence
 from copy import deepcopy
-from typing import Any
 
 from provision.access.homes import (
     Copies,
     Copy,
     Home,
-    Spec,
     constraint,
-    constraints,
     data_of,
     exclusive_data,
     has_home,
     is_disposable,
     local_only,
     read_only,
-    replicas,
 )
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.placement import rules
 from provision.cluster.placement.rules import allowed, at_home
+from provision.docker_types import ServiceSpec, constraints, container, replicas, set_constraints
 from provision.errors import UsageError
 from provision.stacks.planning import home_rules
 from provision.stacks.planning.earlier_releases.carry_over import is_carried_over
@@ -37,7 +34,7 @@ from provision.stacks.planning.node_choice import NodeChoice
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.volumes import has_only_kept_volumes
 from provision.stacks.planning.writers import written
-from provision.stacks.specs import binds, changes, container, is_within, overlapping
+from provision.stacks.specs import binds, changes, is_within, overlapping
 from provision.stacks.steps.data import CreateFolder
 
 
@@ -78,7 +75,7 @@ class Placement:
         reasons = [reason for name, reason in self._records.waiting.items() if name in names]
         return "; ".join(reasons)
 
-    def place(self, specs: Mapping[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
+    def place(self, specs: Mapping[str, ServiceSpec]) -> dict[str, ServiceSpec]:
         """Return the services with their constraints. Raises UsageError if a home is unclear."""
         for spec in sorted(specs.values(), key=self._order_of_choice):
             self._give_home(spec)
@@ -88,7 +85,7 @@ class Placement:
             self._check_writing_replicas(spec)
         return placed
 
-    def _order_of_choice(self, spec: Spec) -> tuple[bool, bool, bool, int]:
+    def _order_of_choice(self, spec: ServiceSpec) -> tuple[bool, bool, bool, int]:
         """Return a key that sorts the service with the fewest choices first.
 
         Services that share new data follow the first of them to its node.
@@ -100,7 +97,7 @@ class Placement:
         permitted_count = len(allowed(self._layout, spec))
         return has_no_record, can_do_without_home, is_reader, permitted_count
 
-    def _give_home(self, spec: Spec) -> None:
+    def _give_home(self, spec: ServiceSpec) -> None:
         """Plan a service's home if it is to have one."""
         name = spec["Name"]
         if not home_rules.may_have_home(self._known, spec):
@@ -112,7 +109,7 @@ class Placement:
         if home or name in self.staying:
             self._warn_of_start_first(spec)
 
-    def _refuse_crowded_home(self, spec: Spec, home: Home) -> None:
+    def _refuse_crowded_home(self, spec: ServiceSpec, home: Home) -> None:
         """Raise UsageError if a service has several replicas that cannot share its home."""
         count = replicas(spec) or 0
         cause = home_rules.why_one_per_node(spec)
@@ -123,7 +120,7 @@ class Placement:
                 hint=f"keep one replica, or {DISPOSE} to spread them without the data",
             )
 
-    def _check_writing_replicas(self, spec: Spec) -> None:
+    def _check_writing_replicas(self, spec: ServiceSpec) -> None:
         """Raise UsageError if further replicas of a service would write to the same files."""
         name = spec["Name"]
         count = replicas(spec) or 0
@@ -144,11 +141,11 @@ class Placement:
             hint=advice,
         )
 
-    def _exclusive_data(self, spec: Spec) -> list[str]:
+    def _exclusive_data(self, spec: ServiceSpec) -> list[str]:
         """Return the local data that all replicas on a node write to, and that no label shares."""
         return local_only(exclusive_data(spec), self._known.copies)
 
-    def _already_write_together(self, spec: Spec, data: Collection[str]) -> bool:
+    def _already_write_together(self, spec: ServiceSpec, data: Collection[str]) -> bool:
         """Return whether a service runs with at least as many replicas on the same files."""
         old = self._known.old_spec(spec)
         if not old or (replicas(old) or 0) < (replicas(spec) or 0):
@@ -157,7 +154,7 @@ class Placement:
             return False
         return has_home(old) or len(allowed(self._layout, old)) < (replicas(old) or 0)
 
-    def _warn_of_start_first(self, spec: Spec) -> None:
+    def _warn_of_start_first(self, spec: ServiceSpec) -> None:
         """Warn that a service's update order changes, because of its home."""
         update = spec.get("UpdateConfig") or {}
         rollback = spec.get("RollbackConfig") or {}
@@ -167,7 +164,7 @@ class Placement:
                 "never write to its data"
             )
 
-    def _constrain(self, spec: dict[str, Any], deployed: Collection[str]) -> dict[str, Any]:
+    def _constrain(self, spec: ServiceSpec, deployed: Collection[str]) -> ServiceSpec:
         """Return a service tied to its home, or to that of the data it uses, and set its nodes."""
         name = spec["Name"]
         if name in self.staying:
@@ -191,7 +188,7 @@ class Placement:
         self._check_lost_home(spec)
         return spec
 
-    def _is_settled_job(self, spec: Spec) -> bool:
+    def _is_settled_job(self, spec: ServiceSpec) -> bool:
         """Return whether a job is unchanged, and runs or has finished."""
         old = self._snapshot.live.get(spec["Name"])
         if old is None or "ReplicatedJob" not in spec["Mode"]:
@@ -200,13 +197,13 @@ class Placement:
             return False
         return self._snapshot.health(spec["Name"]).is_healthy
 
-    def _homes_of_mounted_data(self, spec: Spec) -> list[Home]:
+    def _homes_of_mounted_data(self, spec: ServiceSpec) -> list[Home]:
         """Return the homes in this plan whose data a service reads or writes."""
         mounted = [*read_only(spec), *data_of(spec)]
         homes = self._homes.values()
         return [home for home in homes if self._snapshot.overlapping(home.data, mounted)]
 
-    def _home_to_follow(self, spec: Spec, deployed: Collection[str]) -> Home | None:
+    def _home_to_follow(self, spec: ServiceSpec, deployed: Collection[str]) -> Home | None:
         """Return another service's home that has data of this one, and meets its constraints."""
         homes = self._homes_of_mounted_data(spec)
         homes += other_homes_to_follow(self._known, spec, deployed)
@@ -219,7 +216,7 @@ class Placement:
                 return home
         return homes[0] if homes else None
 
-    def _may_follow(self, spec: Spec, home: Home) -> bool:
+    def _may_follow(self, spec: ServiceSpec, home: Home) -> bool:
         """Return whether a service can be tied to another one's home in this deployment."""
         if "ReplicatedJob" in spec["Mode"]:
             return True
@@ -234,7 +231,7 @@ class Placement:
         # The constraint would move its task, which a carried-over service has to keep.
         return not is_carried_over(spec)
 
-    def _warn_of_distant_writers(self, spec: Spec) -> None:
+    def _warn_of_distant_writers(self, spec: ServiceSpec) -> None:
         """Warn if a service can run elsewhere than at the home of data that it mounts."""
         name = spec["Name"]
         for home in self._homes_of_mounted_data(spec):
@@ -244,7 +241,7 @@ class Placement:
                     f"see what {home.service} writes"
                 )
 
-    def _check_lost_home(self, spec: Spec) -> None:
+    def _check_lost_home(self, spec: ServiceSpec) -> None:
         """Note a loss if a service no longer gets its home, and can leave data that it mounts."""
         name = spec["Name"]
         old = self._known.old_spec(spec)
@@ -268,7 +265,7 @@ class Placement:
             else:
                 self._plan.warn(problem)
 
-    def pinned(self, spec: Spec) -> dict[str, Any]:
+    def pinned(self, spec: ServiceSpec) -> ServiceSpec:
         """Keep a service on its node with one task at a time, until a home replaces the pin."""
         hostnames = {}
         for node, row in self._layout.entries:
@@ -276,10 +273,13 @@ class Placement:
             hostnames[node] = description.get("Hostname", "")
         hostname = hostnames[self.staying[spec["Name"]]]
         # It gets the update order of a service with a home, but not the constraint.
-        stopping_first = {**at_home(spec), "TaskTemplate": rules.unpinned(spec)["TaskTemplate"]}
+        stopping_first = at_home(spec)
+        stopping_first["TaskTemplate"] = rules.unpinned(spec)["TaskTemplate"]
         return rules.pinned(stopping_first, {hostname: 1}, set(hostnames.values()))
 
-    def folders(self, specs: Mapping[str, Spec], seeds: Mapping[str, str]) -> list[CreateFolder]:
+    def folders(
+        self, specs: Mapping[str, ServiceSpec], seeds: Mapping[str, str]
+    ) -> list[CreateFolder]:
         """Return the steps that create the stack's folders where their services can run.
 
         Parameters:
@@ -318,20 +318,19 @@ class Placement:
         return [node for node in lacking if not copies.get(node, {}).get(path, Copy()).missing_disk]
 
 
-def _following(spec: dict[str, Any], home: Home) -> dict[str, Any]:
+def _following(spec: ServiceSpec, home: Home) -> ServiceSpec:
     """Return a copy of a Spec with the constraint for another service's home."""
     result = deepcopy(spec)
-    placement = result["TaskTemplate"].setdefault("Placement", {})
-    placement["Constraints"] = [*constraints(spec), constraint(home.service)]
+    set_constraints(result, [*constraints(spec), constraint(home.service)])
     return result
 
 
-def _stack_folders(spec: Spec) -> list[str]:
+def _stack_folders(spec: ServiceSpec) -> list[str]:
     sources = [mount["Source"] for mount in binds(spec)]
     return [source for source in sources if is_within(source, STACK_FOLDERS)]
 
 
-def _numeric_owner(spec: Spec) -> tuple[int, int] | None:
+def _numeric_owner(spec: ServiceSpec) -> tuple[int, int] | None:
     """Return the IDs of a service's user and group, or None unless its ``user`` has numbers."""
     match = re.fullmatch(r"(?P<user>\d+)(?::(?P<group>\d+))?", container(spec).get("User", ""))
     if not match:

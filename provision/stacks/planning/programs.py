@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from provision.access import homes
 from provision.agent.cluster.sources import innermost
 from provision.agent.cluster.survey.stored import ANONYMOUS
+from provision.docker_types import ServiceSpec, image_of
 from provision.errors import UsageError
 from provision.notices import Notice
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import AskOpenFiles, AskProgram, Container, Image, Program
-from provision.stacks.specs import Row, image_of
 from provision.terminal import clean
 
 RENEW = "provision.renew"
@@ -38,18 +38,18 @@ class KeptVolume:
     is_only_in_image: bool = False
 
 
-def renewed_targets(spec: Row) -> list[str]:
+def renewed_targets(spec: ServiceSpec) -> list[str]:
     """Return the targets in a service's label ``RENEW``."""
     return [posixpath.normpath(target) for target in _listed(spec) if target != _NONE]
 
 
-def _listed(spec: Row) -> list[str]:
+def _listed(spec: ServiceSpec) -> list[str]:
     words = [word.strip() for word in homes.setting(spec, RENEW).split(",")]
     return [word for word in words if word]
 
 
 def needs_new_volume(
-    plan: StackPlan, spec: Row, old: Row | None, volume: KeptVolume, image: Image
+    plan: StackPlan, spec: ServiceSpec, old: ServiceSpec | None, volume: KeptVolume, image: Image
 ) -> bool:
     """Return whether a service's image gets its own volume.
 
@@ -97,7 +97,7 @@ def _has_files_of(task: Container, volume: KeptVolume) -> bool:
     return source == volume.name or bool(ANONYMOUS.fullmatch(source))
 
 
-def _has_other_image(plan: StackPlan, spec: Row, old: Row, image: Image) -> bool:
+def _has_other_image(plan: StackPlan, spec: ServiceSpec, old: ServiceSpec, image: Image) -> bool:
     """Return whether an image differs from the one that a service has run last."""
     for task in plan.snapshot.containers_of(old["Name"]):
         present = plan.snapshot.images.get(task.image_id, {}).get(task.node)
@@ -121,7 +121,9 @@ def _program(plan: StackPlan, task: Container, source: str) -> Program | None:
     return program
 
 
-def _name_generated_files(plan: StackPlan, spec: Row, volume: KeptVolume, program: Program) -> None:
+def _name_generated_files(
+    plan: StackPlan, spec: ServiceSpec, volume: KeptVolume, program: Program
+) -> None:
     text = f"service {spec['Name']} gets {volume.target} from its new image"
     if not program.generated:
         plan.say(Notice.note(f"{text}, because it has only the earlier image's program there"))
@@ -133,7 +135,7 @@ def _name_generated_files(plan: StackPlan, spec: Row, volume: KeptVolume, progra
     )
 
 
-def _old_program_error(spec: Row, volume: KeptVolume, program: Program) -> UsageError:
+def _old_program_error(spec: ServiceSpec, volume: KeptVolume, program: Program) -> UsageError:
     beside = f", beside files such as {clean(program.later_file)}" if program.later_file else ""
     return UsageError(
         f"service {spec['Name']} would keep running the earlier image's program, which is in "
@@ -143,5 +145,5 @@ def _old_program_error(spec: Row, volume: KeptVolume, program: Program) -> Usage
     )
 
 
-def _label_with(spec: Row, word: str) -> str:
+def _label_with(spec: ServiceSpec, word: str) -> str:
     return f"`{RENEW}: {', '.join([*_listed(spec), word])}`"

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterator
 
 from provision.cluster.images.names import version_name
+from provision.docker_types import image_of
 from provision.errors import UsageError
 from provision.stacks.planning import objects
 from provision.stacks.planning.images import Images
@@ -11,7 +12,7 @@ from provision.stacks.planning.rollout import Rollout
 from provision.stacks.releases import Releases
 from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import Container, StackSnapshot
-from provision.stacks.specs import image_of, short_name, stack_of
+from provision.stacks.specs import short_name, stack_of
 from provision.stacks.steps.history import Forget
 from provision.stacks.steps.images import RemoveImage
 from provision.stacks.steps.objects import Remove

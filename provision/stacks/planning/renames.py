@@ -7,15 +7,15 @@ import copy
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from provision.access.homes import replicas
 from provision.agent.docker.registries import full_name, split_name
+from provision.docker_types import ServiceSpec, container, replicas
 from provision.errors import UsageError
 from provision.stacks.planning import writers
 from provision.stacks.planning.images import written_name
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.volumes import inherit, inherit_image_volumes
 from provision.stacks.snapshot import AskIsGone, AskLockFiles, StackSnapshot
-from provision.stacks.specs import Row, changes, container, mounts
+from provision.stacks.specs import changes, mounts
 
 _PURPOSE = (
     "Labels.",
@@ -61,7 +61,7 @@ class _Candidate:
 
 def find_renames(
     plan: StackPlan,
-    specs: Mapping[str, Row],
+    specs: Mapping[str, ServiceSpec],
     orphans: Collection[str],
     leaving: Collection[str],
     files: Sequence[str],
@@ -91,7 +91,7 @@ def find_renames(
 
 
 def _can_be_rename(
-    plan: StackPlan, new: Row, old: Row, files: Sequence[str], *, is_leaving: bool
+    plan: StackPlan, new: ServiceSpec, old: ServiceSpec, files: Sequence[str], *, is_leaving: bool
 ) -> bool:
     """Return whether a new service has enough in common with an old one to take its place."""
     snapshot = plan.snapshot
@@ -104,7 +104,9 @@ def _can_be_rename(
     return has_its_image_and_data and _must_replace(plan, new, old, files)
 
 
-def _must_replace(plan: StackPlan, new: Row, old: Row, files: Sequence[str]) -> bool:
+def _must_replace(
+    plan: StackPlan, new: ServiceSpec, old: ServiceSpec, files: Sequence[str]
+) -> bool:
     """Return whether a new service replaces one that the user has not asked to remove.
 
     A web server and its worker often share an image and a volume, so these prove nothing.
@@ -125,7 +127,7 @@ def _must_replace(plan: StackPlan, new: Row, old: Row, files: Sequence[str]) -> 
     return bool(writers.open_files(plan, old, common_data))
 
 
-def _is_only_renamed(snapshot: StackSnapshot, new: Row, old: Row) -> bool:
+def _is_only_renamed(snapshot: StackSnapshot, new: ServiceSpec, old: ServiceSpec) -> bool:
     """Return whether a new service would do just what a single running one does, in any file.
 
     Two services that are meant to run side by side, such as blue and green, differ in something.
@@ -134,32 +136,34 @@ def _is_only_renamed(snapshot: StackSnapshot, new: Row, old: Row) -> bool:
         return False
     if _tag(new) != _tag(old):
         return False
-    successor = copy.deepcopy(dict(new))
+    successor = copy.deepcopy(new)
     inherit(successor, old)
     inherit_image_volumes(successor, old, image=None)
     paths = [path for path in changes(old, successor) if not path.startswith(_OWN_LABELS)]
     return not any(path.startswith(_PURPOSE) for path in paths)
 
 
-def _has_left_its_files(plan: StackPlan, old: Row, files: Sequence[str]) -> bool:
+def _has_left_its_files(plan: StackPlan, old: ServiceSpec, files: Sequence[str]) -> bool:
     """Return whether each file that deployed a service is gone, or is one of these and lacks it."""
     other_files = [file for file in _earlier_files(plan.snapshot, old, files) if file not in files]
     answers = [plan.ask(AskIsGone(file)) for file in other_files]
     return all(answers)
 
 
-def _has_lock_file(plan: StackPlan, old: Row, data: Sequence[str]) -> bool:
+def _has_lock_file(plan: StackPlan, old: ServiceSpec, data: Sequence[str]) -> bool:
     """Return whether a lock file or a PID file claims some data where a service runs."""
     nodes = {task.node for task in plan.snapshot.containers_of(old["Name"]) if task.is_running}
     answers = [plan.ask(AskLockFiles(node, tuple(data))) for node in nodes]
     return any(answers)
 
 
-def _tag(spec: Row) -> str:
+def _tag(spec: ServiceSpec) -> str:
     return split_name(full_name(written_name(spec)))[1]
 
 
-def _is_edited_name(snapshot: StackSnapshot, new: Row, old: Row, files: Sequence[str]) -> bool:
+def _is_edited_name(
+    snapshot: StackSnapshot, new: ServiceSpec, old: ServiceSpec, files: Sequence[str]
+) -> bool:
     """Return whether the files that deployed a service now have it under another name."""
     return was_in_files(snapshot, old["Name"], files) and _environment(new) == _environment(old)
 
@@ -169,17 +173,19 @@ def was_in_files(snapshot: StackSnapshot, service: str, files: Sequence[str]) ->
     return list(_earlier_files(snapshot, snapshot.running[service], files)) == list(files)
 
 
-def _earlier_files(snapshot: StackSnapshot, old: Row, files: Sequence[str]) -> Sequence[str]:
+def _earlier_files(
+    snapshot: StackSnapshot, old: ServiceSpec, files: Sequence[str]
+) -> Sequence[str]:
     """Return the files that deployed a service. Without a record, these are the present ones."""
     usage = snapshot.usage.get(snapshot.stack)
     return usage.files.get(old["Name"], files) if usage else files
 
 
-def _environment(spec: Row) -> list[str]:
+def _environment(spec: ServiceSpec) -> list[str]:
     return sorted(container(spec).get("Env") or ())
 
 
-def _similarity(snapshot: StackSnapshot, new: Row, old: Row) -> _Similarity:
+def _similarity(snapshot: StackSnapshot, new: ServiceSpec, old: ServiceSpec) -> _Similarity:
     common_targets = writers.common_targets(snapshot, new, old)
     named_targets = [target for target, source in common_targets.items() if source]
     return _Similarity(

@@ -8,11 +8,12 @@ from provision.agent.docker.stack_specs import forbids_privileges, privileges_co
 from provision.compose.objections import Update
 from provision.compose.review import asks_for_all_settings, review
 from provision.compose.stack import Stack
+from provision.docker_types import ServiceSpec, set_label
 from provision.errors import DataError
 from provision.stacks.planning.earlier_releases.unreviewed import REVIEWED, was_reviewed
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, changes
+from provision.stacks.specs import changes
 
 
 def reviewed(plan: StackPlan, stack: Stack) -> Stack:
@@ -27,11 +28,11 @@ def reviewed(plan: StackPlan, stack: Stack) -> Stack:
     for spec in stack.services:
         _require_new_engines(snapshot, spec)
         if updates[spec["Name"]].follows_files:
-            spec["Labels"][REVIEWED] = "true"
+            set_label(spec, REVIEWED, "true")
     return stack
 
 
-def _update(snapshot: StackSnapshot, stack: Stack, spec: Row) -> Update:
+def _update(snapshot: StackSnapshot, stack: Stack, spec: ServiceSpec) -> Update:
     name = spec["Name"]
     old = snapshot.live.get(name)
     if old is None:
@@ -40,7 +41,7 @@ def _update(snapshot: StackSnapshot, stack: Stack, spec: Row) -> Update:
     return Update(spec, changes(old, spec), was_reviewed(old) or is_requested)
 
 
-def _require_new_engines(snapshot: StackSnapshot, spec: Row) -> None:
+def _require_new_engines(snapshot: StackSnapshot, spec: ServiceSpec) -> None:
     """Raise DataError if a node would drop a service's no-new-privileges without a word."""
     nodes = [row for _, row in snapshot.layout.entries]
     reason = privileges_conflict(spec["Name"], nodes) if forbids_privileges(spec) else ""

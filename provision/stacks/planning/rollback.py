@@ -8,6 +8,7 @@ from dataclasses import replace
 from provision.agent.docker.registries import full_name
 from provision.cluster.images.names import is_version_of
 from provision.compose.stack import Stack
+from provision.docker_types import ServiceSpec, image_of
 from provision.errors import TaskFailed, UsageError
 from provision.notices import Notice
 from provision.stacks.planning import objects, writers
@@ -18,7 +19,7 @@ from provision.stacks.planning.volumes import inherit
 from provision.stacks.releases import Release
 from provision.stacks.request import StackRequest
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, image_of, references
+from provision.stacks.specs import references
 from provision.stacks.steps.history import Select
 from provision.stacks.steps.images import NameImage
 
@@ -168,7 +169,7 @@ def _refuse_unfinished_renames(snapshot: StackSnapshot, stack: Stack, release: R
             )
 
 
-def _looks_like_rename(snapshot: StackSnapshot, new: Row, old: Row) -> bool:
+def _looks_like_rename(snapshot: StackSnapshot, new: ServiceSpec, old: ServiceSpec) -> bool:
     """Return whether a removed service has once run without another one that has its image."""
     if not writers.has_same_image(new, old):
         return False

@@ -5,11 +5,18 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from provision.access.homes import replicas
 from provision.agent.docker.registries import registry_of
 from provision.agent.docker.service_state import is_job
 from provision.agent.docker.stack_specs import mode_conflict
 from provision.cluster.placement.rules import at_home
+from provision.docker_types import (
+    ServiceSpec,
+    attachments,
+    container,
+    declared_ports,
+    image_of,
+    replicas,
+)
 from provision.errors import TaskFailed
 from provision.notices import Notice
 from provision.stacks.planning import left_behind, objects, usage, volume_options, volumes, writers
@@ -26,12 +33,8 @@ from provision.stacks.planning.renames import find_renames, was_in_files
 from provision.stacks.planning.service_changes import ServiceChanges, may_end_tasks
 from provision.stacks.request import StackRequest
 from provision.stacks.specs import (
-    Row,
-    Spec,
     add_started_beside,
     changes,
-    container,
-    image_of,
     mounts,
     ports,
     put_mount,
@@ -115,7 +118,7 @@ class Rollout:
         images: Images,
         leaving: Collection[str],
         named: Collection[str],
-        written: Collection[Row] = (),
+        written: Collection[ServiceSpec] = (),
     ) -> None:
         self._plan = plan
         self._snapshot = plan.snapshot
@@ -254,7 +257,7 @@ class Rollout:
             staying | self._specs, self._renamed, placement.nodes, rescued, kept_volumes.renewed
         )
 
-    def _pin_previous_images(self) -> list[Spec]:
+    def _pin_previous_images(self) -> list[ServiceSpec]:
         """Return the services that leave an image with a plain name, each with the exact one."""
         if not self._specs:  # A removed stack cannot be rolled back.
             return []
@@ -338,7 +341,7 @@ class Rollout:
         )
         yield AwaitHealth({name: prepared}, self._timeout, [name], may_fail=True)
 
-    def _replaced_build(self, old: Row, wanted: Row) -> str:
+    def _replaced_build(self, old: ServiceSpec, wanted: ServiceSpec) -> str:
         """Return the own tag of a running build whose plain name now means another one, or ""."""
         previous = self._previous_images.get(wanted["Name"])
         if previous is None or "@" in previous.exact:  # With a digest, it comes from a registry.
@@ -394,7 +397,7 @@ class Rollout:
         elif self._needs_login(spec):
             yield SendLogin(name, image_of(spec))
 
-    def _outlasts_swarms_patience(self, spec: Row) -> bool:
+    def _outlasts_swarms_patience(self, spec: ServiceSpec) -> bool:
         """Return whether an update would replace a running task that may be slow to stop."""
         name = spec["Name"]
         old = self._services.current.get(name)
@@ -434,13 +437,13 @@ class Rollout:
         )
         return sorted({*earlier_writers, former_name})
 
-    def _free_ports(self, spec: Row) -> Iterator[Step]:
+    def _free_ports(self, spec: ServiceSpec) -> Iterator[Step]:
         """Yield the early removal of the leaving services that publish one of a service's ports."""
         for other in self.leaving:
             if _published_ports(spec) & _published_ports(self._snapshot.running[other]):
                 yield from self._remove(other)
 
-    def _needs_login(self, spec: Row) -> bool:
+    def _needs_login(self, spec: ServiceSpec) -> bool:
         """Return whether an unchanged service gets the login for its image's registry."""
         if registry_of(image_of(spec)) not in self._request.logins:
             return False
@@ -480,15 +483,14 @@ class Rollout:
         return AwaitHealth(specs, self._timeout, list(self._plan.diff), must_finish, is_unproven)
 
 
-def _published_ports(spec: Row) -> set[int]:
+def _published_ports(spec: ServiceSpec) -> set[int]:
     return {port["PublishedPort"] for port in ports(spec)}
 
 
-def _has_ports(spec: Row) -> bool:
+def _has_ports(spec: ServiceSpec) -> bool:
     """Return whether a service publishes ports, also under numbers that Swarm chooses."""
-    return bool(spec.get("EndpointSpec", {}).get("Ports"))
+    return bool(declared_ports(spec))
 
 
-def _uses_host_network(spec: Row) -> bool:
-    networks = spec["TaskTemplate"].get("Networks") or ()
-    return any(network["Target"] == "host" for network in networks)
+def _uses_host_network(spec: ServiceSpec) -> bool:
+    return any(network["Target"] == "host" for network in attachments(spec))

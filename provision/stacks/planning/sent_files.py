@@ -10,14 +10,25 @@ import posixpath
 import re
 import stat
 from pathlib import PurePosixPath
+from typing import Any
 
 from provision import grouping
 from provision.agent.docker.stack_parts import VERSION_LABEL
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.stack import Stack
+from provision.docker_types import (
+    FileTarget,
+    MountSpec,
+    Row,
+    ServiceSpec,
+    configs_of,
+    container,
+    mount_list,
+    secrets_of,
+)
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.request import ProjectFile, ProjectPath
-from provision.stacks.specs import Row, Spec, container, file_targets, is_within, mounts
+from provision.stacks.specs import file_targets, is_within, mounts
 
 _READ_AND_EXECUTE = 0o555
 _MAX_PREFIX = 53
@@ -33,36 +44,35 @@ class SentFiles:
         self._private_targets: set[PurePosixPath] = set()
         self._ignored_configs: set[str] = set()
 
-    def replace_mount(self, spec: Spec, mount: Spec, path: ProjectPath) -> None:
+    def replace_mount(self, spec: ServiceSpec, mount: MountSpec, path: ProjectPath) -> None:
         """Replace a service's mount with the files of a project's path."""
         mount_target = posixpath.normpath(mount["Target"])
-        container(spec)["Mounts"].remove(mount)
+        service_mounts = mount_list(spec)
+        service_mounts.remove(mount)
         other_targets = [*mounts(spec), *file_targets(spec)]
         inner_targets = [other for other in other_targets if is_within(other, mount_target)]
         if path.kind == "folder":
             # This hides the image's files, and refuses writes that would get lost.
-            empty_folder = {"Type": "tmpfs", "Target": mount_target, "ReadOnly": True}
-            container(spec)["Mounts"].append(empty_folder)
+            service_mounts.append({"Type": "tmpfs", "Target": mount_target, "ReadOnly": True})
         for file in path.files:
             target = PurePosixPath(mount_target, file.name)
             is_covered = any(target.is_relative_to(inner) for inner in inner_targets)
             if not is_covered:
                 self._add_file(spec, target, file)
 
-    def _add_file(self, spec: Spec, target: PurePosixPath, file: ProjectFile) -> None:
+    def _add_file(self, spec: ServiceSpec, target: PurePosixPath, file: ProjectFile) -> None:
         """Give a service a private file as a secret, and any other one as a config."""
         declaration = _declaration(self._stack.name, target, file.content)
-        if self._is_secret(spec["Name"], target, file, declaration["name"]):
+        name, settings = declaration["name"], _file_settings(target, file)
+        if self._is_secret(spec["Name"], target, file, name):
             self._private_targets.add(target)
-            kind = "Secret"
+            container(spec)["Secrets"] = [*secrets_of(spec), {"SecretName": name, "File": settings}]
             declared = self._stack.secrets
         else:
-            kind = "Config"
+            container(spec)["Configs"] = [*configs_of(spec), {"ConfigName": name, "File": settings}]
             declared = self._stack.configs
         if declaration not in declared:
             declared.append(declaration)
-        reference = {f"{kind}Name": declaration["name"], "File": _file_settings(target, file)}
-        container(spec).setdefault(f"{kind}s", []).append(reference)
 
     def _is_secret(self, service: str, target: PurePosixPath, file: ProjectFile, name: str) -> bool:
         """Return whether a file travels as a secret. Git alone replaces no running task."""
@@ -105,7 +115,7 @@ class SentFiles:
             )
 
 
-def _file_settings(target: PurePosixPath, file: ProjectFile) -> Spec:
+def _file_settings(target: PurePosixPath, file: ProjectFile) -> FileTarget:
     """Return a file's path, owner and mode in the container. Root owns what everybody can read."""
     is_public = file.mode & stat.S_IROTH
     user, group = (0, 0) if is_public else file.owner
@@ -129,10 +139,10 @@ def _name_prefix(stack: str, target: PurePosixPath) -> str:
     return re.sub(r"[^A-Za-z0-9_.-]", "-", f"{stack}_{target.name}")[:_MAX_PREFIX]
 
 
-def _declaration(stack: str, target: PurePosixPath, content: bytes) -> Spec:
+def _declaration(stack: str, target: PurePosixPath, content: bytes) -> dict[str, Any]:
     """Return the config or secret for a file. Its name changes with its target and its content."""
     version = hashlib.sha256(os.fsencode(f"{stack}\0{target}\0") + content).hexdigest()[:10]
-    body: Spec = {"Labels": {STACK_LABEL: stack, VERSION_LABEL: version}}
+    body: dict[str, Any] = {"Labels": {STACK_LABEL: stack, VERSION_LABEL: version}}
     if content:
         body["Data"] = base64.b64encode(content).decode()
     else:  # A swarm refuses empty content, but not a template that gives none.

@@ -4,11 +4,18 @@ import copy
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-from provision.access.homes import constraints, replicas
 from provision.agent.docker.service_state import is_job, needed_retry
+from provision.docker_types import (
+    ServiceSpec,
+    constraints,
+    replicas,
+    service_labels,
+    set_constraints,
+    set_label,
+)
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import STOPPED, Row, Spec, changes, replaces_tasks
+from provision.stacks.specs import STOPPED, changes, replaces_tasks
 from provision.stacks.steps import Step
 from provision.stacks.steps.objects import PutService, Remove
 
@@ -37,7 +44,7 @@ def _affects_scheduling(changed_paths: Iterable[str]) -> bool:
     return any(path.startswith(("Mode.", "TaskTemplate.")) for path in changed_paths)
 
 
-def may_end_tasks(snapshot: StackSnapshot, spec: Row) -> bool:
+def may_end_tasks(snapshot: StackSnapshot, spec: ServiceSpec) -> bool:
     """Return whether the deployment of a running service can end any of its tasks."""
     name = spec["Name"]
     changed_paths = changes(snapshot.live[name], spec)
@@ -64,24 +71,25 @@ class ServiceChanges:
 
     def is_stopped(self, name: str) -> bool:
         """Return whether this plan or an interrupted deployment has stopped a service."""
-        labels = self.current.get(name, {}).get("Labels", {})
-        return STOPPED in labels
+        return name in self.current and STOPPED in service_labels(self.current[name])
 
-    def replaces_tasks(self, spec: Row) -> bool:
+    def replaces_tasks(self, spec: ServiceSpec) -> bool:
         """Return whether the deployment of a running service replaces all its tasks."""
         name = spec["Name"]
         if replaces_tasks(changes(self.current[name], spec)):
             return True
         return _retry(self._snapshot, name).replaces_tasks
 
-    def put(self, verb: str, spec: Spec, *, is_forced: bool = False, reason: str = "") -> Step:
+    def put(
+        self, verb: str, spec: ServiceSpec, *, is_forced: bool = False, reason: str = ""
+    ) -> Step:
         """Return the step that gives a service a Spec. ``verb`` and ``reason`` describe it."""
         self.current[spec["Name"]] = spec
         row = self._snapshot.services.get(spec["Name"])
         service_id = row["ID"] if row else ""
         return PutService(verb, service_id, spec, is_forced, reason)
 
-    def deploy(self, spec: Spec) -> Step | None:
+    def deploy(self, spec: ServiceSpec) -> Step | None:
         """Return the step that creates, updates or retries a service, or None if it needs none."""
         name = spec["Name"]
         old = self.current.get(name)
@@ -107,7 +115,9 @@ class ServiceChanges:
         is_forced = retry.replaces_tasks and not has_new_container
         return self.put("Updated" if changed_paths else "Retried", spec, is_forced=is_forced)
 
-    def _changes_some_tasks(self, old: Row, spec: Row, changed_paths: Collection[str]) -> bool:
+    def _changes_some_tasks(
+        self, old: ServiceSpec, spec: ServiceSpec, changed_paths: Collection[str]
+    ) -> bool:
         """Return whether an update that keeps running tasks can end some, or replace ended ones."""
         if is_job(spec):
             return True
@@ -121,14 +131,13 @@ class ServiceChanges:
     def stop(self, name: str, reason: str) -> Iterator[Step]:
         """Yield the step that ends a service's tasks, unless it is a job or already stopped."""
         spec = copy.deepcopy(self.current[name])
-        if STOPPED in spec["Labels"] or is_job(spec):
+        if STOPPED in service_labels(spec) or is_job(spec):
             return
-        spec["Labels"][STOPPED] = "true"
+        set_label(spec, STOPPED, "true")
         self.disturbed.add(name)
         if replicas(spec) is None:
             # A global service cannot be scaled, so it gets a constraint that no node meets.
-            placement = spec["TaskTemplate"].setdefault("Placement", {})
-            placement["Constraints"] = [*constraints(spec), f"node.labels.{STOPPED}==true"]
+            set_constraints(spec, [*constraints(spec), f"node.labels.{STOPPED}==true"])
         else:
             spec["Mode"] = {"Replicated": {"Replicas": 0}}
         yield self.put("Stopped", spec, reason=reason)

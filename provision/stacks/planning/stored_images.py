@@ -8,9 +8,10 @@ from collections.abc import Mapping
 
 from provision.cluster.images.availability import Fault, Resolved
 from provision.cluster.placement.rules import allowed
+from provision.docker_types import ServiceSpec
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import AskRegistry, Image
-from provision.stacks.specs import Row, repository
+from provision.stacks.specs import repository
 
 
 class StoredImages:
@@ -28,18 +29,18 @@ class StoredImages:
         """Return the different contents that the nodes have under a name or an ID."""
         return {image.content for image in self.by_node(name).values()}
 
-    def is_everywhere(self, spec: Row, name: str) -> bool:
+    def is_everywhere(self, spec: ServiceSpec, name: str) -> bool:
         """Return whether all nodes that answer and may run a service have an image."""
         permitted = allowed(self._snapshot.layout, spec)
         answering = [node for node in permitted if node in self._snapshot.engines]
         return all(node in self.by_node(name) for node in answering)
 
-    def is_trusted(self, spec: Row, name: str) -> bool:
+    def is_trusted(self, spec: ServiceSpec, name: str) -> bool:
         """Return whether the nodes' image counts. A worker must not choose what others run."""
         is_on_manager = any(node in self.by_node(name) for node in self._snapshot.managers)
         return is_on_manager or self.is_everywhere(spec, name)
 
-    def pulled_digest(self, spec: Row, name: str) -> str:
+    def pulled_digest(self, spec: ServiceSpec, name: str) -> str:
         """Return the registry's digest of the nodes' image if they agree and it counts, or ""."""
         digests = {image.digest for image in self.by_node(name).values()}
         if len(digests) == 1 and self.is_trusted(spec, name):

@@ -5,9 +5,10 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from provision.access.homes import data_of, has_home, volume_source
 from provision.access.usage import Usage
+from provision.docker_types import ServiceSpec
 from provision.stacks.planning.left_behind import Outcome
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, mounts, volume_sources
+from provision.stacks.specs import mounts, volume_sources
 from provision.stacks.steps.looking import RecordUsage
 
 
@@ -49,7 +50,7 @@ def _folders_by_volume(
     return {volume: sorted(folders[volume]) for volume in folders}
 
 
-def _bound_folders(specs: Iterable[Row]) -> defaultdict[str, set[str]]:
+def _bound_folders(specs: Iterable[ServiceSpec]) -> defaultdict[str, set[str]]:
     """Return the folders with data that the volumes of some services bind, by volume."""
     folders: defaultdict[str, set[str]] = defaultdict(set)
     for spec in specs:
@@ -89,7 +90,7 @@ def _past_nodes(snapshot: StackSnapshot, recorded: Usage) -> dict[str, set[str]]
     return nodes
 
 
-def _data_without_home(spec: Row) -> Collection[str]:
+def _data_without_home(spec: ServiceSpec) -> Collection[str]:
     return () if has_home(spec) else data_of(spec)
 
 

@@ -8,13 +8,16 @@ from collections.abc import Collection
 from provision.access import homes
 from provision.agent.cluster.sources import MEMORY, kind_of_volume
 from provision.cluster.placement.rules import allowed
+from provision.docker_types import MountSpec, Row, ServiceSpec, replicas
 from provision.errors import UsageError, did_you_mean
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.snapshot import StackSnapshot
-from provision.stacks.specs import Row, Spec, is_external, named_volumes
+from provision.stacks.specs import is_external, named_volumes
 
 
-def keep_options(plan: StackPlan, spec: Spec, former: str, replaced: Collection[str] = ()) -> None:
+def keep_options(
+    plan: StackPlan, spec: ServiceSpec, former: str, replaced: Collection[str] = ()
+) -> None:
     """Label a service with where its volumes really are, and warn if the files say otherwise.
 
     Its mounts stay as they are written, so their options apply once a volume has been removed.
@@ -61,7 +64,7 @@ def is_in_memory(volume: Row) -> bool:
     return kind_of_volume(volume["Driver"], volume.get("Options")) == MEMORY
 
 
-def asks_for_memory(mount: Row) -> bool:
+def asks_for_memory(mount: MountSpec) -> bool:
     """Return whether a mount has the options of a tmpfs volume."""
     return homes.declared_kind(mount) == MEMORY
 
@@ -71,7 +74,7 @@ def _source(volume: Row) -> str:
     return homes.volume_source(volume["Name"], volume["Driver"], volume.get("Options"))
 
 
-def _has_options(volume: Row, mount: Row) -> bool:
+def _has_options(volume: Row, mount: MountSpec) -> bool:
     """Return whether a node's volume has the driver and the options that a mount asks for."""
     wanted_driver, wanted_options = homes.driver_of(mount)
     if volume["Driver"] != "local" and wanted_driver != "local":
@@ -80,7 +83,9 @@ def _has_options(volume: Row, mount: Row) -> bool:
     return volume["Driver"] == wanted_driver and present_options == wanted_options
 
 
-def _existing_volumes(snapshot: StackSnapshot, spec: Row, former: str, name: str) -> dict[str, Row]:
+def _existing_volumes(
+    snapshot: StackSnapshot, spec: ServiceSpec, former: str, name: str
+) -> dict[str, Row]:
     """Return the volumes of one name that a service's next tasks are likely to get, by node.
 
     That is the one at its home. Without a home, those with files count, or else all it can reach.
@@ -97,7 +102,7 @@ def _existing_volumes(snapshot: StackSnapshot, spec: Row, former: str, name: str
         if snapshot.has_files(node, _source(volume)):
             with_files[node] = volume
     at_homes = {node: row for node, row in with_files.items() if _is_at_home(snapshot, node, row)}
-    joins_home = not running and homes.replicas(spec) in (0, 1)
+    joins_home = not running and replicas(spec) in (0, 1)
     if joins_home and at_homes:
         return at_homes
     return with_files or reachable
@@ -127,7 +132,7 @@ def _kept_options_warning(name: str, volumes: dict[str, Row]) -> str:
     )
 
 
-def missing_externals(snapshot: StackSnapshot, spec: Row) -> list[str]:
+def missing_externals(snapshot: StackSnapshot, spec: ServiceSpec) -> list[str]:
     """Return a service's external volumes that no node that answers has."""
     if not snapshot.volumes:  # No node has listed its volumes, so none is known to be missing.
         return []
@@ -136,7 +141,9 @@ def missing_externals(snapshot: StackSnapshot, spec: Row) -> list[str]:
     return [name for name in externals if name not in existing]
 
 
-def refuse_missing_externals(snapshot: StackSnapshot, spec: Row, nodes: Collection[str]) -> None:
+def refuse_missing_externals(
+    snapshot: StackSnapshot, spec: ServiceSpec, nodes: Collection[str]
+) -> None:
     """Raise UsageError for an external volume that Swarm would create empty.
 
     Parameters:

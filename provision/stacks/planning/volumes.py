@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from provision.access import homes
 from provision.agent.cluster.survey.stored import may_hold_data
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.docker_types import MountSpec, ServiceSpec, replicas
 from provision.errors import UsageError
 from provision.notices import Notice
 from provision.stacks.planning.earlier_releases.carry_over import is_carried_over
@@ -18,7 +19,7 @@ from provision.stacks.planning.losses import DISPOSE
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.programs import RENEW, KeptVolume, needs_new_volume, renewed_targets
 from provision.stacks.snapshot import AskFiles, AskIsUntouched, Container, Image
-from provision.stacks.specs import SCRATCH, Row, Spec, is_disposable, is_within, mounts, put_mount
+from provision.stacks.specs import SCRATCH, is_disposable, is_within, mounts, put_mount
 from provision.stacks.steps.data import KeepVolume
 
 _DOCKERS_NAME = re.compile("[0-9a-f]{64}")
@@ -42,12 +43,12 @@ def _separate_name(container: Container, target: str) -> str:
     return kept_name(f"{container.service}-{container.sources[target][:8]}", target)
 
 
-def is_anonymous(mount: Row) -> bool:
+def is_anonymous(mount: MountSpec) -> bool:
     """Return whether a mount is a writable volume without a name."""
     return mount["Type"] == "volume" and not mount.get("Source") and not mount.get("ReadOnly")
 
 
-def kept_volumes(spec: Row) -> dict[str, Spec]:
+def kept_volumes(spec: ServiceSpec) -> dict[str, MountSpec]:
     """Return the mounts that stand for anonymous volumes. Their names end with their targets."""
     kept = {}
     for target, mount in mounts(spec).items():
@@ -56,16 +57,16 @@ def kept_volumes(spec: Row) -> dict[str, Spec]:
     return kept
 
 
-def has_only_kept_volumes(spec: Row) -> bool:
+def has_only_kept_volumes(spec: ServiceSpec) -> bool:
     """Return whether all data of a service is in volumes that stand for anonymous ones."""
     return homes.data_of(spec).keys() <= {mount["Source"] for mount in kept_volumes(spec).values()}
 
 
-def _writes_to_disk(mount: Row) -> bool:
+def _writes_to_disk(mount: MountSpec) -> bool:
     return mount["Type"] != "tmpfs" and not mount.get("ReadOnly")
 
 
-def _is_below_data(spec: Row, target: str) -> bool:
+def _is_below_data(spec: ServiceSpec, target: str) -> bool:
     """Return whether a path has no mount of its own, and the nearest one around it holds data."""
     service_mounts = mounts(spec)
     if target in service_mounts:
@@ -79,12 +80,12 @@ def _is_below_data(spec: Row, target: str) -> bool:
     return not homes.says_disposable(homes.labels_of(nearest_mount))
 
 
-def _is_below_mount(spec: Row, target: str) -> bool:
+def _is_below_mount(spec: ServiceSpec, target: str) -> bool:
     """Return whether a service has a mount at a path, or around it."""
     return any(is_within(target, outer) for outer in mounts(spec))
 
 
-def is_above_data(spec: Row, target: str) -> bool:
+def is_above_data(spec: ServiceSpec, target: str) -> bool:
     """Return whether a service writes to a volume or folder inside an unmounted path.
 
     Its user means to keep the image's data, which may lie beside that mount.
@@ -102,11 +103,11 @@ def is_above_data(spec: Row, target: str) -> bool:
     return False
 
 
-def _has_mount_inside(spec: Row, target: str) -> bool:
+def _has_mount_inside(spec: ServiceSpec, target: str) -> bool:
     return any(inner != target and is_within(inner, target) for inner in mounts(spec))
 
 
-def holds_data(spec: Row, target: str) -> bool:
+def holds_data(spec: ServiceSpec, target: str) -> bool:
     """Return whether the next update of a running service would keep an anonymous volume."""
     if SCRATCH.fullmatch(target):
         return False
@@ -115,7 +116,7 @@ def holds_data(spec: Row, target: str) -> bool:
     return is_declared_and_undecided or _is_below_data(spec, target)
 
 
-def _is_abandoned(old: Row, new: Row, target: str) -> bool:
+def _is_abandoned(old: ServiceSpec, new: ServiceSpec, target: str) -> bool:
     """Return whether an anonymous volume may hold data that a new mount, or none, leaves behind."""
     if SCRATCH.fullmatch(target):
         return False
@@ -126,10 +127,10 @@ def _is_abandoned(old: Row, new: Row, target: str) -> bool:
         return True
     # Until its first update, nobody may have read the note about an image's other volumes.
     is_first_update = is_carried_over(old) and not is_carried_over(new)
-    return is_first_update and homes.replicas(old) == 1
+    return is_first_update and replicas(old) == 1
 
 
-def inherit(spec: Spec, old: Row) -> None:
+def inherit(spec: ServiceSpec, old: ServiceSpec) -> None:
     """Give a service the volumes that it has, or that it had under its former name."""
     for target, kept_mount in sorted(kept_volumes(old).items()):
         wanted_mount = mounts(spec).get(target)
@@ -141,7 +142,7 @@ def inherit(spec: Spec, old: Row) -> None:
             put_mount(spec, target, kept_mount)
 
 
-def inherit_image_volumes(spec: Spec, old: Row, image: Image | None) -> None:
+def inherit_image_volumes(spec: ServiceSpec, old: ServiceSpec, image: Image | None) -> None:
     """Give a single replica the volumes that it has for ``VOLUME``s which its file does not mount.
 
     Parameters:
@@ -152,15 +153,15 @@ def inherit_image_volumes(spec: Spec, old: Row, image: Image | None) -> None:
             put_mount(spec, target, kept_mount)
 
 
-def unclaimed_volumes(spec: Row, old: Row) -> dict[str, Spec]:
+def unclaimed_volumes(spec: ServiceSpec, old: ServiceSpec) -> dict[str, MountSpec]:
     """Return a service's kept volumes that only a ``VOLUME`` of its image can still ask for."""
     if not _keeps_image_volumes(spec):
         return {}
     return {target: m for target, m in kept_volumes(old).items() if target not in mounts(spec)}
 
 
-def _keeps_image_volumes(spec: Row) -> bool:
-    return homes.replicas(spec) in (0, 1) and not homes.is_disposable(spec)
+def _keeps_image_volumes(spec: ServiceSpec) -> bool:
+    return replicas(spec) in (0, 1) and not homes.is_disposable(spec)
 
 
 def has_only_files_of_image(plan: StackPlan, container: Container, target: str) -> bool:
@@ -170,13 +171,13 @@ def has_only_files_of_image(plan: StackPlan, container: Container, target: str) 
     return bool(plan.ask(AskIsUntouched(container.node, container.id, container.sources[target])))
 
 
-def _is_or_was_single(spec: Row, old: Row | None) -> bool:
+def _is_or_was_single(spec: ServiceSpec, old: ServiceSpec | None) -> bool:
     """Return whether a service has at most one replica, or has had its data on one node so far."""
-    if homes.replicas(spec) in (0, 1):
+    if replicas(spec) in (0, 1):
         return True
     if not old:
         return False
-    return homes.replicas(old) == 1 or homes.has_home(old)
+    return replicas(old) == 1 or homes.has_home(old)
 
 
 class Volumes:
@@ -195,10 +196,10 @@ class Volumes:
         self,
         plan: StackPlan,
         images: Images,
-        specs: Iterable[Row],
+        specs: Iterable[ServiceSpec],
         *,
         renews: bool = True,
-        written: Iterable[Row] = (),
+        written: Iterable[ServiceSpec] = (),
     ) -> None:
         self._renews = renews
         self._written = {spec["Name"]: spec for spec in written}
@@ -224,7 +225,7 @@ class Volumes:
             copies[move.node][move.name] = copies[move.node][move.anonymous]
         return copies
 
-    def keep(self, spec: Spec, former: str, *, is_leaving: bool = False) -> None:
+    def keep(self, spec: ServiceSpec, former: str, *, is_leaving: bool = False) -> None:
         """Name the anonymous volumes of a service whose tasks are new or about to end.
 
         Parameters:
@@ -273,13 +274,14 @@ class Volumes:
         containers = self._snapshot.containers_of(service)
         return any(container.node in self._snapshot.copies for container in containers)
 
-    def _mount(self, spec: Spec, target: str, volume: str) -> None:
+    def _mount(self, spec: ServiceSpec, target: str, volume: str) -> None:
         """Mount a named volume of the stack in place of an anonymous one."""
         mount = mounts(spec).get(target, {"Type": "volume", "Target": target})
-        options = {**mount.get("VolumeOptions", {}), "Labels": {STACK_LABEL: self._snapshot.stack}}
+        options = mount.get("VolumeOptions", {}).copy()
+        options["Labels"] = {STACK_LABEL: self._snapshot.stack}
         put_mount(spec, target, {**mount, "Source": volume, "VolumeOptions": options})
 
-    def _renew_programs(self, spec: Spec, old: Row | None) -> None:
+    def _renew_programs(self, spec: ServiceSpec, old: ServiceSpec | None) -> None:
         """Replace the kept volumes that hold a program with those of the service's image."""
         name = spec["Name"]
         kept = kept_volumes(spec)
@@ -306,7 +308,7 @@ class Volumes:
                 self._mount(spec, target, new_volume)
                 self.renewed.add(new_volume)
 
-    def _was_set_aside(self, old: Row | None, target: str) -> bool:
+    def _was_set_aside(self, old: ServiceSpec | None, target: str) -> bool:
         """Return whether an interrupted deployment has taken a task's files at a target away."""
         for container in self._snapshot.containers_of(old["Name"]) if old else ():
             volumes = self._snapshot.volumes.get(container.node, {})
@@ -314,7 +316,7 @@ class Volumes:
                 return True
         return False
 
-    def _targets_to_keep(self, spec: Row, former: str) -> list[str]:
+    def _targets_to_keep(self, spec: ServiceSpec, former: str) -> list[str]:
         """Return the targets of a service's anonymous volumes that count as data."""
         is_new = former not in self._snapshot.running
         has_data = any(_writes_to_disk(mount) for mount in mounts(spec).values())
@@ -345,16 +347,18 @@ class Volumes:
 
         A new image that no node has yet, as in a dry run, is likely to declare the same ones.
         """
-        old = self._snapshot.running.get(service, {})
+        old = self._snapshot.running.get(service)
+        if not old:
+            return []
         targets = set()
-        for task in self._snapshot.containers_of(service) if old else ():
+        for task in self._snapshot.containers_of(service):
             for target in task.sources.keys() - mounts(old).keys():
                 is_filled = self._plan.ask(AskFiles(task.image_id, target))
                 if not is_filled or _is_below_data(old, target):
                     targets.add(target)
         return sorted(targets)
 
-    def _is_data_volume(self, spec: Row, target: str) -> bool:
+    def _is_data_volume(self, spec: ServiceSpec, target: str) -> bool:
         """Return whether a ``VOLUME`` of a service's image, which it does not mount, is kept."""
         if SCRATCH.fullmatch(target) or target in mounts(spec):
             return False
@@ -366,7 +370,7 @@ class Volumes:
         # An image's own files are its program, which each update has to renew.
         return not self._image_has_files(spec, target)
 
-    def _shows_files_of_image(self, spec: Row, target: str, image: Image | None) -> bool:
+    def _shows_files_of_image(self, spec: ServiceSpec, target: str, image: Image | None) -> bool:
         """Return whether an anonymous mount only serves to get a folder of the image."""
         if image is None:
             return False
@@ -376,7 +380,7 @@ class Volumes:
             return False
         return self._image_has_files(spec, target)
 
-    def _image_has_files(self, spec: Row, target: str) -> bool:
+    def _image_has_files(self, spec: ServiceSpec, target: str) -> bool:
         return bool(self._plan.ask(AskFiles(self._images.present_name(spec), target)))
 
     def _recorded_volume(self, service: str, target: str) -> str:
@@ -389,7 +393,7 @@ class Volumes:
                 return source
         return ""
 
-    def _volume_of_removed_service(self, spec: Row, target: str) -> str:
+    def _volume_of_removed_service(self, spec: ServiceSpec, target: str) -> str:
         """Return the one volume that a removed service with the same data had at a target, or "".
 
         Without such a volume, those that other removed services had there count as a loss.
@@ -446,7 +450,7 @@ class Volumes:
                 return False
         return True
 
-    def _require_last_node(self, spec: Row, old: Row) -> None:
+    def _require_last_node(self, spec: ServiceSpec, old: ServiceSpec) -> None:
         """Raise UsageError if files have to be rescued on a node that does not answer."""
         snapshot = self._snapshot
         name = old["Name"]
@@ -463,7 +467,7 @@ class Volumes:
                 hint=f"run `provision status` to repair that node, or {DISPOSE} to the service",
             )
 
-    def _rescue(self, spec: Row, old: Row) -> list[KeepVolume]:
+    def _rescue(self, spec: ServiceSpec, old: ServiceSpec) -> list[KeepVolume]:
         """Return the steps that move the files in the anonymous volumes of the first replica."""
         containers = self._snapshot.containers_of(old["Name"])
         if not containers:
@@ -477,7 +481,7 @@ class Volumes:
         return moves
 
     def _rescue_target(
-        self, spec: Row, old: Row, container: Container, target: str
+        self, spec: ServiceSpec, old: ServiceSpec, container: Container, target: str
     ) -> KeepVolume | None:
         """Return the step that saves a container's files at a target, if they need one.
 
@@ -531,7 +535,7 @@ class Volumes:
         return KeepVolume(node, source, separate_volume, {STACK_LABEL: snapshot.stack}, target)
 
 
-def _changed_anonymous_targets(old: Row, new: Row) -> list[str]:
+def _changed_anonymous_targets(old: ServiceSpec, new: ServiceSpec) -> list[str]:
     """Return the targets at which an update names, replaces or removes an anonymous volume."""
     old_mounts = mounts(old)
     targets = []

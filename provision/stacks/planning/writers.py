@@ -10,21 +10,13 @@ from provision.agent.cluster.sources import MEMORY
 from provision.agent.cluster.survey.stored import may_hold_data
 from provision.agent.docker.service_state import assess
 from provision.cluster.placement.rules import allowed
+from provision.docker_types import ServiceSpec, container, image_of, replicas, service_labels
 from provision.errors import UsageError
 from provision.stacks.planning.losses import SHARE
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.volumes import is_anonymous, kept_volumes
 from provision.stacks.snapshot import AskOpenFiles, Container, StackSnapshot
-from provision.stacks.specs import (
-    SCRATCH,
-    Row,
-    container,
-    has_driver,
-    image_of,
-    mounts,
-    overlapping,
-    repository,
-)
+from provision.stacks.specs import SCRATCH, has_driver, mounts, overlapping, repository
 from provision.stacks.steps.data import AwaitStop
 from provision.terminal import clean
 
@@ -34,9 +26,9 @@ SWARMS_PATIENCE = 60
 """The seconds after which an update starts a new task, even if the old one has not stopped."""
 
 
-def written(spec: Row) -> set[str]:
+def written(spec: ServiceSpec) -> set[str]:
     """Return the volumes and paths that a service writes to, including those on a network."""
-    labels = {key: text for key, text in (spec.get("Labels") or {}).items() if key != homes.FROZEN}
+    labels = {key: text for key, text in service_labels(spec).items() if key != homes.FROZEN}
     sources = set(homes.data_of({**spec, "Labels": labels}, disposable=True))
     for mount in mounts(spec).values():
         if not has_driver(mount) or mount.get("ReadOnly"):
@@ -46,7 +38,7 @@ def written(spec: Row) -> set[str]:
     return sources
 
 
-def data_targets(spec: Row) -> dict[str, str]:
+def data_targets(spec: ServiceSpec) -> dict[str, str]:
     """Return the targets of a service's data with their sources, which is "" if anonymous."""
     data = written(spec)
     targets = {}
@@ -59,11 +51,11 @@ def data_targets(spec: Row) -> dict[str, str]:
     return targets
 
 
-def common_targets(snapshot: StackSnapshot, new: Row, old: Row) -> dict[str, str]:
+def common_targets(snapshot: StackSnapshot, new: ServiceSpec, old: ServiceSpec) -> dict[str, str]:
     """Return those of ``data_targets`` at which both have the same data, or anonymous volumes."""
     old_targets = data_targets(old)
     common = {}
-    if has_same_image(new, old) and homes.replicas(new) in (0, 1):
+    if has_same_image(new, old) and replicas(new) in (0, 1):
         # The new service has yet to get its mounts for the image's VOLUMEs.
         unmounted = _anonymous_targets(snapshot, old) - mounts(new).keys()
         common = dict.fromkeys(sorted(unmounted), "")
@@ -76,10 +68,10 @@ def common_targets(snapshot: StackSnapshot, new: Row, old: Row) -> dict[str, str
     return common
 
 
-def _anonymous_targets(snapshot: StackSnapshot, spec: Row) -> set[str]:
+def _anonymous_targets(snapshot: StackSnapshot, spec: ServiceSpec) -> set[str]:
     """Return where a single replica has files in anonymous volumes, be they kept or not."""
     targets = set(kept_volumes(spec))
-    if homes.replicas(spec) != 1 or homes.is_disposable(spec):
+    if replicas(spec) != 1 or homes.is_disposable(spec):
         return targets
     for task in snapshot.containers_of(spec["Name"]):
         for target, source in task.sources.items():
@@ -89,26 +81,26 @@ def _anonymous_targets(snapshot: StackSnapshot, spec: Row) -> set[str]:
     return targets
 
 
-def common_data(snapshot: StackSnapshot, new: Row, old: Row) -> list[str]:
+def common_data(snapshot: StackSnapshot, new: ServiceSpec, old: ServiceSpec) -> list[str]:
     """Return the sources of a new service that an old one writes to as well, at any target."""
     return snapshot.overlapping(written(new), written(old))
 
 
-def has_same_image(first: Row, second: Row) -> bool:
+def has_same_image(first: ServiceSpec, second: ServiceSpec) -> bool:
     """Return whether two services use one repository, or each a build with its service's name."""
     if repository(image_of(first)) == repository(image_of(second)):
         return True
     return _has_image_named_after_it(first) and _has_image_named_after_it(second)
 
 
-def _has_image_named_after_it(spec: Row) -> bool:
+def _has_image_named_after_it(spec: ServiceSpec) -> bool:
     """Return whether a service's image has the name that a build without ``image`` gets."""
     image_name = repository(image_of(spec)).replace("_", "-")
     service_name = str(spec["Name"]).lower().replace("_", "-")
     return image_name == service_name
 
 
-def runs_same_command(first: Row, second: Row) -> bool:
+def runs_same_command(first: ServiceSpec, second: ServiceSpec) -> bool:
     """Return whether two services have the same image, entrypoint and command."""
     for key in ("Command", "Args"):
         first_words = container(first).get(key) or []
@@ -118,12 +110,12 @@ def runs_same_command(first: Row, second: Row) -> bool:
     return has_same_image(first, second)
 
 
-def is_shared(spec: Row) -> bool:
+def is_shared(spec: ServiceSpec) -> bool:
     """Return whether a service has the label that lets it write beside any other one."""
     return homes.setting(spec, homes.SETTING) == homes.SHARED
 
 
-def shares(spec: Row, source: str) -> bool:
+def shares(spec: ServiceSpec, source: str) -> bool:
     """Return whether a service, or its volume for a source, has the label for shared data."""
     for mount in mounts(spec).values():
         is_that_source = source in (mount.get("Source"), homes.real_source(spec, mount))
@@ -132,19 +124,19 @@ def shares(spec: Row, source: str) -> bool:
     return is_shared(spec)
 
 
-def possible_nodes(snapshot: StackSnapshot, spec: Row) -> set[str]:
+def possible_nodes(snapshot: StackSnapshot, spec: ServiceSpec) -> set[str]:
     """Return the nodes on which a running service can have tasks."""
     if homes.has_home(spec):
         return {snapshot.layout.records[spec["Name"]].node}
     return set(allowed(snapshot.layout, spec))
 
 
-def open_files(plan: StackPlan, old: Row, data: Collection[str]) -> list[str] | None:
+def open_files(plan: StackPlan, old: ServiceSpec, data: Collection[str]) -> list[str] | None:
     """Return the files that a service holds open in some data, or None if that is unknown."""
     snapshot = plan.snapshot
     name = old["Name"]
     node = snapshot.layout.records[name].node if homes.has_home(old) else snapshot.last_node(name)
-    if homes.replicas(old) != 0 and node in snapshot.silent:
+    if replicas(old) != 0 and node in snapshot.silent:
         return None
 
     paths: set[str] = set()
@@ -164,8 +156,8 @@ def open_files(plan: StackPlan, old: Row, data: Collection[str]) -> list[str] | 
 
 def in_the_way(
     plan: StackPlan,
-    spec: Row,
-    specs: Mapping[str, Row],
+    spec: ServiceSpec,
+    specs: Mapping[str, ServiceSpec],
     leaving: Collection[str],
     named: Collection[str],
     nodes: Collection[str] | None = None,
@@ -188,7 +180,7 @@ def in_the_way(
 
     must_stop = []
     for other, old in snapshot.layout.specs.items():
-        if other == spec["Name"] or homes.replicas(old) == 0:
+        if other == spec["Name"] or replicas(old) == 0:
             continue
         common = snapshot.overlapping(new_data, written(old))
         if not common:
@@ -208,26 +200,30 @@ def in_the_way(
     return must_stop
 
 
-def _newly_written(snapshot: StackSnapshot, spec: Row) -> set[str]:
+def _newly_written(snapshot: StackSnapshot, spec: ServiceSpec) -> set[str]:
     """Return the sources to which a service's next tasks write, and its present ones do not."""
-    if homes.replicas(spec) == 0:
+    if replicas(spec) == 0:
         return set()
     old = snapshot.running.get(spec["Name"])
-    if not old or homes.replicas(old) == 0:
+    if not old or replicas(old) == 0:
         return written(spec)
     return written(spec) - written(old)
 
 
-def _stops_writing(snapshot: StackSnapshot, wanted: Row, data: list[str]) -> bool:
+def _stops_writing(snapshot: StackSnapshot, wanted: ServiceSpec, data: list[str]) -> bool:
     """Return whether the wanted version of a service no longer writes to all of some data."""
-    if homes.replicas(wanted) == 0:
+    if replicas(wanted) == 0:
         return True
     still_written = snapshot.overlapping(data, written(wanted))
     return still_written != data
 
 
 def _can_reach_same_files(
-    snapshot: StackSnapshot, spec: Row, old: Row, common: list[str], nodes: Collection[str] | None
+    snapshot: StackSnapshot,
+    spec: ServiceSpec,
+    old: ServiceSpec,
+    common: list[str],
+    nodes: Collection[str] | None,
 ) -> bool:
     """Return whether some common data is on a network, or both services can run on one node."""
     local_data = homes.data_of(spec, disposable=True)
@@ -238,39 +234,41 @@ def _can_reach_same_files(
     return not possible_nodes(snapshot, old).isdisjoint(nodes)
 
 
-def _has_finished(snapshot: StackSnapshot, spec: Row) -> bool:
+def _has_finished(snapshot: StackSnapshot, spec: ServiceSpec) -> bool:
     """Return whether a service of any stack has done its work, and starts no further task."""
     tasks = snapshot.tasks_of(spec["Name"])
     service = next(row for row in snapshot.objects.services if row["Spec"]["Name"] == spec["Name"])
     return assess(service, tasks, [row for _, row in snapshot.layout.entries]).is_done
 
 
-def _may_both_write(new: Row, old: Row, source: str) -> bool:
+def _may_both_write(new: ServiceSpec, old: ServiceSpec, source: str) -> bool:
     """Return whether a label shares a source, or both services have given up its files."""
     if shares(new, source) or shares(old, source):
         return True
     return _gives_up(new, source) and _gives_up(old, source)
 
 
-def _gives_up(spec: Row, source: str) -> bool:
+def _gives_up(spec: ServiceSpec, source: str) -> bool:
     is_local = source in homes.data_of(spec, disposable=True)
     return homes.is_disposable(spec) or (is_local and source not in homes.data_of(spec))
 
 
-def _second_writer(snapshot: StackSnapshot, spec: Row, other: str, data: list[str]) -> UsageError:
+def _second_writer(
+    snapshot: StackSnapshot, spec: ServiceSpec, other: str, data: list[str]
+) -> UsageError:
     """Return the refusal of a service that would write beside one which the files do not name."""
     text = f"service {spec['Name']} would write to {', '.join(data)} beside service {other}"
     if other in snapshot.running:
         text += ", which is not in the files"
         hint = f"if this is a rename, add --prune; otherwise keep {other} in the files, or {_SHARE}"
     else:
-        stop = "rm {}" if homes.replicas(snapshot.layout.specs[other]) is None else "scale {}=0"
+        stop = "rm {}" if replicas(snapshot.layout.specs[other]) is None else "scale {}=0"
         hint = f"run `provision docker service {stop.format(other)}` first, or {_SHARE}"
     return UsageError(f"nothing was changed, because {text}", hint=hint)
 
 
 def _refuse_plain_containers(
-    snapshot: StackSnapshot, spec: Row, data: set[str], nodes: Collection[str] | None
+    snapshot: StackSnapshot, spec: ServiceSpec, data: set[str], nodes: Collection[str] | None
 ) -> None:
     """Raise UsageError if a running container that belongs to no service writes to some data."""
     for writer in snapshot.containers:
@@ -303,7 +301,7 @@ def require_answer(snapshot: StackSnapshot, service: str, data: list[str]) -> No
 
 def handover(
     snapshot: StackSnapshot,
-    spec: Row,
+    spec: ServiceSpec,
     stopped: Collection[str],
     updated: Collection[str],
     timeout: float,
@@ -337,14 +335,14 @@ def handover(
     return [AwaitStop(stopped, stopping, snapshot.engines, timeout)]
 
 
-def grace_period(spec: Row) -> float:
+def grace_period(spec: ServiceSpec) -> float:
     """Return the seconds that a service's ``stop_grace_period`` gives a task, or 0 without one."""
     return float(container(spec).get("StopGracePeriod", 0)) / 10**9
 
 
-def must_stop_first(old: Row, new: Row) -> bool:
+def must_stop_first(old: ServiceSpec, new: ServiceSpec) -> bool:
     """Return whether Swarm's update could start a task beside the only writer of some data."""
-    if homes.replicas(old) != 1 or homes.replicas(new) == 0:
+    if replicas(old) != 1 or replicas(new) == 0:
         return False
     if grace_period(old) < SWARMS_PATIENCE or homes.is_disposable(new):
         return False

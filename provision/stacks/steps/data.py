@@ -20,11 +20,11 @@ from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes.data import archives
 from provision.cluster.placement.homes import marked, record
 from provision.cluster.placement.updates import set_labels
+from provision.docker_types import MountSpec
 from provision.errors import TaskFailed
 from provision.notices import Notice
 from provision.stacks.mounted_files import SKIPPED
 from provision.stacks.nodes import Nodes
-from provision.stacks.specs import Spec
 from provision.stacks.steps import Step
 from provision.waiting import attempts
 
@@ -87,8 +87,8 @@ class KeepVolume(Step):
     target: str
 
     @property
-    def mount(self) -> Spec:
-        options = {"VolumeOptions": {"Labels": dict(self.labels)}}
+    def mount(self) -> MountSpec:
+        options: MountSpec = {"VolumeOptions": {"Labels": dict(self.labels)}}
         return {"Type": "volume", "Source": self.name, "Target": self.target, **options}
 
     def describe(self) -> str:
@@ -109,10 +109,10 @@ class KeepVolume(Step):
 class KeepOptions(KeepVolume):
     """Stands for a volume that keeps its name, and whose mount gets the volume's real options."""
 
-    real_mount: Spec
+    real_mount: MountSpec
 
     @property
-    def mount(self) -> Spec:
+    def mount(self) -> MountSpec:
         return self.real_mount
 
 

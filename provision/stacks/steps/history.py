@@ -5,11 +5,11 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from provision.agent.docker.convergence import STABLE_SECONDS
+from provision.docker_types import MountSpec, ServiceSpec
 from provision.errors import TaskFailed
 from provision.notices import Notice
 from provision.stacks.nodes import Nodes
 from provision.stacks.releases import History
-from provision.stacks.specs import Row, Spec
 from provision.stacks.steps import Step
 from provision.stacks.steps.objects import Remove
 from provision.stacks.steps.waiting import AwaitHealth, AwaitPorts
@@ -26,7 +26,7 @@ class _Bookkeeping(Step):
 class RecordFirst(_Bookkeeping):
     """Give a stack that runs without a release its first one, if it keeps running for a while."""
 
-    specs: Mapping[str, Row] = field(repr=False)
+    specs: Mapping[str, ServiceSpec] = field(repr=False)
 
     def run(self, nodes: Nodes) -> None:
         with suppress(TaskFailed):
@@ -48,7 +48,7 @@ class Amend(_Bookkeeping):
 
     images: Mapping[str, tuple[str, str]]
     jobs: Collection[str]
-    volumes: Sequence[tuple[str, Spec]] = ()
+    volumes: Sequence[tuple[str, MountSpec]] = ()
 
     def run(self, nodes: Nodes) -> None:
         History(nodes.manager, nodes.stack).amend(self.images, self.jobs, self.volumes)

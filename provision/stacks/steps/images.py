@@ -10,11 +10,12 @@ from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.names import add_name, push_mark
 from provision.cluster.images.source import ImageSource
 from provision.cluster.model.changes import Effect, Kind, Verb
+from provision.docker_types import ServiceSpec, image_of
 from provision.errors import TaskFailed
 from provision.notices import Notice
 from provision.stacks.image_lookup import find_or_pull
 from provision.stacks.nodes import Nodes
-from provision.stacks.specs import Row, image_of, mounts
+from provision.stacks.specs import mounts
 from provision.stacks.steps import Step
 
 
@@ -127,7 +128,7 @@ class RemoveImage(Step):
 class NoteVolumes(Step):
     """Name the unmounted ``VOLUME``s of images that no node had before their tasks started."""
 
-    specs: Sequence[Row] = field(repr=False)
+    specs: Sequence[ServiceSpec] = field(repr=False)
     reports_itself = True
 
     def describe(self) -> str:

@@ -9,13 +9,14 @@ from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.usage import Usage
 from provision.agent.docker.stack_parts import remove
 from provision.cluster.placement.updates import update
+from provision.docker_types import Mode, Service, ServiceSpec, TaskSpec
 from provision.notices import Notice
 from provision.stacks import final_look
 from provision.stacks.final_look import Sight
 from provision.stacks.nodes import Nodes
 from provision.stacks.observe import read_container
 from provision.stacks.snapshot import Container, StackSnapshot
-from provision.stacks.specs import Row, stack_of
+from provision.stacks.specs import stack_of
 from provision.stacks.steps import Step
 
 
@@ -106,13 +107,13 @@ class LookAgain(Step):
         return replace(container, mounts=mounts)
 
 
-def _tasks(sight: Sight, service: str) -> tuple[Row, Row] | None:
+def _tasks(sight: Sight, service: str) -> tuple[TaskSpec, Mode] | None:
     """Return the settings that decide about a service's tasks."""
     spec = sight.specs.get(service)
     return (spec["TaskTemplate"], spec["Mode"]) if spec else None
 
 
-def _specs(services: Iterable[Row], stack: str) -> dict[str, Row]:
+def _specs(services: Iterable[Service], stack: str) -> dict[str, ServiceSpec]:
     return {row["Spec"]["Name"]: row["Spec"] for row in services if stack_of(row["Spec"]) == stack}
 
 

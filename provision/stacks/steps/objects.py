@@ -2,15 +2,17 @@
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from provision.agent.docker.engine_api import EngineError, segment
 from provision.agent.docker.stack_parts import Parts, remove_when_free
 from provision.agent.docker.stack_specs import spec_for_update
 from provision.agent.docker.swarm import update_object
 from provision.cluster.model.changes import Effect, Kind, Verb
+from provision.docker_types import Row, ServiceSpec, image_of
 from provision.errors import TaskFailed
 from provision.stacks.nodes import Nodes
-from provision.stacks.specs import Row, Spec, image_of, references
+from provision.stacks.specs import references
 from provision.stacks.steps import Step
 
 REMOVAL_TIMEOUT = 120
@@ -53,7 +55,7 @@ class PutService(Step):
 
     verb: str
     identity: str
-    spec: Spec = field(repr=False)
+    spec: ServiceSpec = field(repr=False)
     is_forced: bool = False
     reason: str = ""
 
@@ -72,7 +74,7 @@ class PutService(Step):
                 raise TaskFailed(f"{kind} of service {name} were just removed", hint="deploy again")
         wanted, login = parts.resolve(self.spec), nodes.login(image_of(self.spec))
 
-        def updated(row: Row) -> Spec:
+        def updated(row: Row) -> dict[str, Any]:
             spec = spec_for_update(row["Spec"], wanted)
             if self.is_forced:
                 spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1

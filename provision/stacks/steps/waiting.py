@@ -5,7 +5,6 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any
 
 from provision.access.swarm import names_by_id
 from provision.access.swarm_reader import SwarmReader, SwarmService, rows_of
@@ -17,11 +16,12 @@ from provision.agent.docker.stack_parts import stack_objects
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.task_ends import attempts_of
 from provision.agent.task import ModuleFailed
+from provision.docker_types import Service, ServiceSpec, as_tasks, image_of
 from provision.errors import ProvisionError, TaskFailed
 from provision.notices import Notice
 from provision.stacks.image_lookup import resolve
 from provision.stacks.nodes import Nodes
-from provision.stacks.specs import Row, changes, image_of
+from provision.stacks.specs import changes
 from provision.stacks.steps import Step
 from provision.stacks.steps.objects import REMOVAL_TIMEOUT
 from provision.verify.checks.firewall_advice import about_service_ports
@@ -46,7 +46,7 @@ _KILLED = "non-zero exit (137)"
 class AwaitHealth(Step):
     """Wait until services are healthy with these Specs. ``Watch`` explains the other fields."""
 
-    specs: Mapping[str, Row] = field(repr=False)
+    specs: Mapping[str, ServiceSpec] = field(repr=False)
     timeout: float
     changed: Collection[str]
     must_finish: Collection[str] = ()
@@ -58,7 +58,7 @@ class AwaitHealth(Step):
         return f"Waited for {', '.join(self.specs)}"
 
     def run(self, nodes: Nodes) -> None:
-        rows = stack_objects(nodes.manager, "services", nodes.stack)
+        rows = SwarmReader(nodes.manager).stack_services(nodes.stack)
         ids = [row["ID"] for row in rows if row["Spec"]["Name"] in self.specs]
         watch = Watch(
             nodes.manager,
@@ -106,10 +106,10 @@ class AwaitHealth(Step):
     def _lack_of_memory(self, nodes: Nodes) -> Finding | None:
         with suppress(ProvisionError, ModuleFailed):  # The failure matters more than its cause.
             kills = Kills(nodes.view)
-            for row in stack_objects(nodes.manager, "services", nodes.stack):
+            for row in SwarmReader(nodes.manager).stack_services(nodes.stack):
                 is_awaited = row["Spec"]["Name"] in self.specs
                 tasks = attempts_of(nodes.manager, row) if is_awaited else []
-                if finding := kills.explain(SwarmService(row), reversed(tasks)):
+                if finding := kills.explain(SwarmService(row), reversed(as_tasks(tasks))):
                     return finding
         return None
 
@@ -196,7 +196,7 @@ class Fail(Step):
 
 
 def require_open_ports(
-    view: ClusterView, services: Sequence[Mapping[str, Any]], timeout: float = PORT_TIMEOUT
+    view: ClusterView, services: Sequence[Service], timeout: float = PORT_TIMEOUT
 ) -> None:
     """Wait until every published TCP port of the running services accepts connections.
 

@@ -10,6 +10,7 @@ from provision.access.swarm import answering_manager, container_of, names_by_id
 from provision.access.swarm_reader import SwarmReader, rows_of
 from provision.access.view import ClusterView, Finding
 from provision.agent.docker.service_state import by_replica
+from provision.docker_types import ServiceSpec, mount_list
 from provision.verify.checks.base import check
 
 
@@ -19,20 +20,18 @@ class _UsedDisk:
 
     node: str
     disk: DataDisk
-    specs: list[homes.Spec]
+    specs: list[ServiceSpec]
 
     @property
     def is_harmed(self) -> bool:
         """Return whether a service cannot write data that it has to keep. A cache may fill up."""
         return self.disk.state == "full" and any(map(self._has_lasting_data, self.specs))
 
-    def _has_lasting_data(self, spec: homes.Spec) -> bool:
+    def _has_lasting_data(self, spec: ServiceSpec) -> bool:
         if homes.is_disposable(spec):
             return False
         disposable = {
-            mount.get("Source")
-            for mount in (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ()
-            if homes.is_disposable(spec, mount)
+            mount.get("Source") for mount in mount_list(spec) if homes.is_disposable(spec, mount)
         }
         return not disposable.issuperset(self.disk.users[spec["Name"]])
 
@@ -61,13 +60,13 @@ def _used_disks(view: ClusterView) -> Iterator[_UsedDisk]:
                 yield _UsedDisk(node, disk, specs)
 
 
-def _services_by_node(view: ClusterView) -> dict[str, dict[str, homes.Spec]]:
+def _services_by_node(view: ClusterView) -> dict[str, dict[str, ServiceSpec]]:
     """Return the services that run on each node, or last tried to. Others left old containers."""
     reader = SwarmReader(view.engine(answering_manager(view), "list the swarm's tasks"))
     names, tasks = names_by_id(view.nodes, reader.nodes()), rows_of(reader.tasks())
-    users: dict[str, dict[str, homes.Spec]] = {}
+    users: dict[str, dict[str, ServiceSpec]] = {}
     for service in sorted(reader.services(), key=lambda service: service.name):
-        for history in by_replica(task for task in tasks if task["ServiceID"] == service.id):
+        for history in by_replica(task for task in tasks if task.get("ServiceID") == service.id):
             has_finished = history[0]["Status"]["State"] in ("complete", "shutdown")
             latest = next(filter(container_of, history), None)
             if latest and not has_finished:

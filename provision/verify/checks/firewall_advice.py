@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from provision import grouping
 from provision.access.ports import Port
-from provision.access.view import ClusterView, Finding, Node
+from provision.access.view import ClusterView, Finding, Node, checked_answer
 from provision.agent.cluster import service_ports
 from provision.agent.cluster.firewalls import find as find_firewalls
 from provision.errors import ProvisionError
@@ -120,9 +120,10 @@ def fixes(view: ClusterView, measurement: Measurement, shut: Collection[str] = (
     def look(node: Node) -> None:
         interface = measurement.interfaces.get(node.name, ("", 0))[0]
         arguments = interface, sorted({port.number for port in ports}), addresses
-        rows = view.call(node, find_firewalls, *arguments, action="read its firewall")
-        with suppress(TypeError, KeyError, IndexError):
-            firewalls[node.name] = tuple(tuple(row) for row in rows if _is_valid(row))
+        action = "read its firewall"
+        answer = view.call(node, find_firewalls, *arguments, action=action)
+        rows = checked_answer(node, action, list[list[str]], answer)
+        firewalls[node.name] = tuple(tuple(row) for row in rows if row and _is_valid(row))
 
     view.ask_each(receivers, look)
     groups: dict[tuple[Firewall, ...], list[str]] = {}

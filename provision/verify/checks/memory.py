@@ -7,9 +7,10 @@ from functools import cached_property
 from provision.access import repairs, snapshot
 from provision.access.snapshot import Container
 from provision.access.swarm import answering_manager
-from provision.access.swarm_reader import Row, SwarmReader, SwarmService, rows_of
+from provision.access.swarm_reader import SwarmReader, SwarmService, rows_of
 from provision.access.view import ClusterView, Finding
 from provision.agent.docker.service_state import assess, by_replica, is_current
+from provision.docker_types import Task, as_tasks
 
 RECENT_SECONDS = 24 * 3600
 """How long `status` warns of a kill from which a service has recovered."""
@@ -31,7 +32,7 @@ class Kills:
             if container.lacked_memory and container.state == "exited"
         }
 
-    def explain(self, service: SwarmService, ended: Iterable[Row]) -> Finding | None:
+    def explain(self, service: SwarmService, ended: Iterable[Task]) -> Finding | None:
         """Return a finding if one of a service's ended tasks has failed for lack of memory.
 
         It does not depend on the number of tasks, so that two checks report it as one.
@@ -55,11 +56,11 @@ def risks(view: ClusterView) -> list[Finding]:
     reader = SwarmReader(view.engine(answering_manager(view), "list the swarm's tasks"))
     tasks, findings = rows_of(reader.tasks()), []
     for service in reader.services():
-        own = [task for task in tasks if task["ServiceID"] == service.id]
+        own = [task for task in tasks if task.get("ServiceID") == service.id]
         killed = [
             task
             for history in by_replica(own)
-            for task in history
+            for task in as_tasks(history)
             if task["ID"] in recent and is_current(service.row, task)
         ]
         finding = kills.explain(service, killed)
@@ -68,7 +69,7 @@ def risks(view: ClusterView) -> list[Finding]:
     return findings
 
 
-def _describe(service: str, node: str, task: Row) -> Finding:
+def _describe(service: str, node: str, task: Task) -> Finding:
     limits = (task["Spec"].get("Resources") or {}).get("Limits") or {}
     mib = int(limits.get("MemoryBytes") or 0) >> 20
     subject, problem = f"service {service}", f"was killed for lack of memory on {node}"

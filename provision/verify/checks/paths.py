@@ -10,10 +10,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
-from typing import Any
+from typing import Any, NotRequired, TypedDict
 
 from provision.access.ports import SWARM, SWARM_GOSSIP, Port, cluster_ports
-from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.access.swarm_reader import checked
+from provision.access.view import ClusterView, Finding, NoAnswer, Node, checked_answer
 from provision.agent.cluster import network_probe
 from provision.verify.checks.peers import peers
 
@@ -39,6 +40,46 @@ _ASSUMED = "overlay networks of a new swarm"
 _STEP = 32
 _FEW = 7
 """Up to this many managers or servers, each node tries all of them, because it needs all."""
+
+
+class _ClusterInfo(TypedDict, total=False):
+    DataPathPort: int
+
+
+class _SwarmInfo(TypedDict):
+    Cluster: _ClusterInfo
+
+
+class _Info(TypedDict):
+    """The ``/info`` of a manager that has a leader."""
+
+    Swarm: _SwarmInfo
+
+
+class _Watching(TypedDict):
+    """The result of ``network_probe.watch``."""
+
+    is_member: bool
+    interfaces: dict[str, tuple[str, int]]
+    swarm: NotRequired[str | None]
+    data_path: NotRequired[str | None]
+
+
+class _Sent(TypedDict, total=False):
+    """The result of ``network_probe.send`` for one test."""
+
+    source: str
+    source_port: int
+    route_mtu: int
+    is_connected: bool
+    error: str
+
+
+class _Arrivals(TypedDict):
+    """The result of ``network_probe.arrivals``."""
+
+    datagrams: list[tuple[int, int]]
+    connections: list[tuple[str, int, int]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,9 +149,9 @@ def ports_in_use(view: ClusterView) -> list[Port]:
     numbers: list[int] = []
 
     def ask(manager: Node) -> None:
-        info = view.engine(manager, "ask its Docker Engine", timeout=5).get("/info")
-        with suppress(KeyError, TypeError, ValueError, AttributeError):
-            numbers.append(int(info["Swarm"]["Cluster"].get("DataPathPort", 0)) % 65536)
+        engine = view.engine(manager, "ask its Docker Engine", timeout=5)
+        info = checked(engine, "/info", _Info, engine.get("/info"))
+        numbers.append(info["Swarm"]["Cluster"].get("DataPathPort", 0) % 65536)
 
     view.ask_each(view.managers[:_FEW], ask)
     if numbers:
@@ -198,7 +239,7 @@ class _Run:
         self._view = view
         self._token = secrets.token_hex(8)
         self._result = Measurement()
-        self._watching: dict[str, dict[str, Any]] = {}
+        self._watching: dict[str, _Watching] = {}
         self._tests: list[_Test] = []
 
     def watch(self, ports: Sequence[Port], variables: Mapping[str, Mapping[str, Any]]) -> None:
@@ -210,11 +251,9 @@ class _Run:
                 "swarm": str(own.get("swarm_advertise_address") or ""),
                 "data_path": str(own.get("swarm_data_path_address") or ""),
             }
-            answer = dict(
-                self._view.call(
-                    node, network_probe.watch, self._token, numbers, declared, action=_ACTION
-                )
-            )
+            arguments = self._token, numbers, declared
+            result = self._view.call(node, network_probe.watch, *arguments, action=_ACTION)
+            answer = checked_answer(node, _ACTION, _Watching, result)
             self._watching[node.name] = answer
             self._note_address(node, node.address)
             if not answer["is_member"]:
@@ -253,17 +292,15 @@ class _Run:
 
         def send_from(node: Node) -> None:
             own = by_sender[node]
-            answers = self._view.call(
-                node,
-                network_probe.send,
-                self._token,
-                [test.request() for test in own],
-                wait,
-                action=_ACTION,
-            )
+            arguments = self._token, [test.request() for test in own], wait
+            result = self._view.call(node, network_probe.send, *arguments, action=_ACTION)
+            answers = checked_answer(node, _ACTION, list[_Sent], result)
+            if len(answers) != len(own):
+                reason = f"its answer cannot be read: {len(answers)} results for {len(own)} tests"
+                raise NoAnswer.for_action(_ACTION, node, reason)
             for test, answer in zip(own, answers, strict=True):
                 test.rounds += 1
-                test.error, test.source = str(answer.get("error", "")), answer.get("source", "")
+                test.error, test.source = answer.get("error", ""), answer.get("source", "")
                 test.source_ports.add(answer.get("source_port"))
                 self._note_address(node, test.source)
                 if answer.get("is_connected"):
@@ -297,8 +334,9 @@ class _Run:
     def stop(self) -> None:
         self._view.ask_each(self._nodes, lambda node: self._arrivals(node, stop=True))
 
-    def _arrivals(self, node: Node, *, stop: bool) -> dict[str, Any]:
-        return self._view.call(node, network_probe.arrivals, self._token, stop, action=_ACTION)
+    def _arrivals(self, node: Node, *, stop: bool) -> _Arrivals:
+        result = self._view.call(node, network_probe.arrivals, self._token, stop, action=_ACTION)
+        return checked_answer(node, _ACTION, _Arrivals, result)
 
     def conclude(self) -> Measurement:
         result = self._result
@@ -361,7 +399,7 @@ class _Run:
         if address := _ip_and_port(text)[0]:
             self._result.addresses.add(address)
             if interface := self._watching[node.name]["interfaces"].get(address):
-                self._result.interfaces[node.name] = (str(interface[0]), int(interface[1]))
+                self._result.interfaces[node.name] = (interface[0], interface[1])
 
     def _on_each(self, nodes: Sequence[Node], action: Callable[[Node], None]) -> None:
         def run_on(node: Node) -> Iterator[Finding]:
@@ -370,9 +408,6 @@ class _Run:
             except NoAnswer as error:
                 self._watching.pop(node.name, None)
                 yield error.finding
-            except KeyError, IndexError, TypeError, ValueError, AttributeError:
-                self._watching.pop(node.name, None)
-                yield Finding(node.name, "cannot test the network", "its answer cannot be read")
 
         self._result.failures += self._view.for_each(nodes, run_on)
 

@@ -5,15 +5,15 @@ Each node connects to its own address, so the result does not depend on this mac
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
 
-from provision import grouping
+from provision import docker_types, grouping
 from provision.access import swarm
 from provision.access.repairs import READ_LOGS
-from provision.access.swarm_reader import SwarmReader, SwarmService, rows_of
+from provision.access.swarm_reader import SwarmReader, SwarmService, SwarmTask, rows_of
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent import probe
 from provision.agent.docker.service_state import Health, assess, is_job
+from provision.docker_types import Task, as_tasks
 from provision.verify.checks import task_containers
 from provision.verify.checks.base import check
 from provision.verify.checks.swarm import LABEL
@@ -129,7 +129,7 @@ def closed_port_hint(service: str, mode: str) -> str:
     return f"{hint}; {_INGRESS_HINT}" if mode == "ingress" else hint
 
 
-def is_serving(service: Mapping[str, Any]) -> bool:
+def is_serving(service: docker_types.Service) -> bool:
     """Return whether a service, listed with its status, runs a task and is not a job."""
     return not is_job(service["Spec"]) and bool(
         (service.get("ServiceStatus") or {}).get("RunningTasks")
@@ -152,7 +152,8 @@ def accepting_ports(
 def _service(service: SwarmService, health: Health, ready: Mapping[str, str]) -> Service:
     spec = service.spec
     status = service.task_counts
-    serving = [task for task in health.running if not is_job(spec) and task["NodeID"] in ready]
+    running = as_tasks(health.running)
+    serving = [task for task in running if not is_job(spec) and task["NodeID"] in ready]
     declared = [
         Port(
             entry.get("PublishedPort"), entry["TargetPort"], entry["Protocol"], entry["PublishMode"]
@@ -175,7 +176,7 @@ def _service(service: SwarmService, health: Health, ready: Mapping[str, str]) ->
 def _ports(
     port: Port,
     declared: Sequence[Port],
-    tasks: Sequence[Mapping[str, Any]],
+    tasks: Sequence[Task],
     ready: Mapping[str, str],
 ) -> list[Port]:
     """Return a declared port, once per number under which the running tasks publish it."""
@@ -184,7 +185,7 @@ def _ports(
     if port.mode == "ingress" and port.published and tasks:
         nodes[port.published] = set(ready.values())
     for task in tasks if port.mode == "host" else ():
-        for bound in (task["Status"].get("PortStatus") or {}).get("Ports") or ():
+        for bound in SwarmTask(task).host_ports:
             number = bound.get("PublishedPort")
             is_same = (bound.get("TargetPort"), bound.get("Protocol")) == (
                 port.target,

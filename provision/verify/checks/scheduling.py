@@ -7,17 +7,25 @@ from ipaddress import ip_network
 
 from provision.access import homes, repairs
 from provision.access.repairs import Repair
-from provision.access.swarm_reader import Row, SwarmReader, SwarmService
+from provision.access.swarm_reader import SwarmReader, SwarmService
 from provision.access.view import Finding
 from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.service_state import Health
+from provision.docker_types import (
+    Task,
+    attachments,
+    constraints,
+    mount_list,
+    placement_of,
+    reservations,
+)
 
 _RESERVED_ADDRESSES = 3
 """Those of the network itself, its gateway, and broadcasts."""
 
 
 def explain(
-    engine: Engine, service: SwarmService, health: Health, current: Sequence[Row], finding: Finding
+    engine: Engine, service: SwarmService, health: Health, current: Sequence[Task], finding: Finding
 ) -> Finding | None:
     """Add the cause and the choices to the finding of a service whose tasks wait, if it has any."""
     waiting = [task["Status"] for task in current if task.get("DesiredState") != "shutdown"]
@@ -38,13 +46,13 @@ def explain(
 
 def _ways_to_fit(service: SwarmService, error: str) -> Iterator[Repair]:
     """Yield what lets more tasks fit, for each filter of the scheduler that the error names."""
-    if "constraints not satisfied" in error and (rules := homes.constraints(service.spec)):
+    if "constraints not satisfied" in error and (rules := constraints(service.spec)):
         yield from _ways_to_satisfy(rules)
     if "max replicas per node" in error:
-        limit = (service.task_template.get("Placement") or {}).get("MaxReplicas")
+        limit = placement_of(service.spec).get("MaxReplicas")
         yield repairs.by_hand(f"raise its max_replicas_per_node, which is {limit}")
     if "insufficient resources" in error:
-        reserved = (service.task_template.get("Resources") or {}).get("Reservations") or {}
+        reserved = reservations(service.task_template)
         mib, cpus = reserved.get("MemoryBytes", 0) >> 20, reserved.get("NanoCPUs", 0) / 1e9
         yield repairs.by_hand(
             f"reserve less than {mib} MiB and {cpus:g} CPUs per task, or add a larger node"
@@ -74,9 +82,7 @@ def _ways_to_satisfy(rules: Sequence[str]) -> Iterator[Repair]:
 
 def _drivers(service: SwarmService) -> list[str]:
     """Describe the drivers of a service's volumes and logs that may need a plugin."""
-    mounts = service.task_template["ContainerSpec"].get("Mounts") or ()
-    configs = [(mount.get("VolumeOptions") or {}).get("DriverConfig") or {} for mount in mounts]
-    names = {config.get("Name") or "local" for config in configs} - {"local"}
+    names = {homes.driver_of(mount)[0] for mount in mount_list(service.spec)} - {"local"}
     drivers = [f"the volume driver {name}" for name in sorted(names)]
     if name := (service.task_template.get("LogDriver") or {}).get("Name"):
         drivers.append(f"the log driver {name}")
@@ -113,7 +119,7 @@ def _scale_down(service: SwarmService, health: Health) -> list[Repair]:
 def _full_network(engine: Engine, service: SwarmService) -> tuple[str, str] | None:
     """Return the name and the subnet of a network of the service that cannot take another task."""
     reader = SwarmReader(engine)
-    attached = {row["Target"] for row in service.task_template.get("Networks") or ()}
+    attached = {row["Target"] for row in attachments(service.spec)}
     endpoints = [other.row.get("Endpoint") or {} for other in reader.services()]
     virtual = [ip["NetworkID"] for row in endpoints for ip in row.get("VirtualIPs") or ()]
     tasks = [task for task in reader.tasks() if task.desired_state in ("ready", "running")]
@@ -131,5 +137,5 @@ def _full_network(engine: Engine, service: SwarmService) -> tuple[str, str] | No
     return None
 
 
-def _networks_of(task: Row) -> set[str]:
+def _networks_of(task: Task) -> set[str]:
     return {row["Network"]["ID"] for row in task.get("NetworksAttachments") or ()}

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
+from provision import docker_types
 from provision.access import homes, repairs, task_history
 from provision.access.swarm import answering_manager
 from provision.access.swarm_reader import SwarmReader, SwarmService, rows_of
@@ -14,7 +15,6 @@ from provision.agent.cluster.health import engine_start
 from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.service_state import (
     Health,
-    Row,
     State,
     assess,
     by_replica,
@@ -24,6 +24,14 @@ from provision.agent.docker.service_state import (
     restart_delay,
 )
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.docker_types import (
+    ServiceSpec,
+    Task,
+    as_tasks,
+    constraints,
+    restart_condition,
+    service_labels,
+)
 from provision.verify.checks import data_disks, memory, scheduling, task_containers, task_errors
 from provision.verify.checks.base import check
 from provision.verify.checks.swarm import LABEL
@@ -53,7 +61,8 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
         health = assess(service.row, task_rows, node_rows)
         if len(health.running) >= health.count:
             continue
-        stopped = {task["ID"]: task_history.was_stopped(view, task) for task in health.exited}
+        exited = as_tasks(health.exited)
+        stopped = {task["ID"]: task_history.was_stopped(view, task) for task in exited}
         health = assess(service.row, task_rows, node_rows, stopped, _lacks_data(view, spec))
         # The check of the data says more about a service that waits for it.
         if not health.missing or health.state is State.WAITING_FOR_DATA:
@@ -61,17 +70,18 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
         name = service.name
         its_tasks = [task.row for task in tasks if task.service_id == service.id]
         current = [row for row in its_tasks if is_current(service.row, row)]
+        ended, stalled = as_tasks(health.dead or health.failed), as_tasks(health.stalled)
         finding = Finding(
             f"service {name}",
             f"runs {health.count - health.missing} of {health.count} replicas",
-            _reason(health.dead or health.failed or current),
+            _reason(ended or current),
         )
-        if killed := kills.explain(service, health.dead or health.failed):
+        if killed := kills.explain(service, ended):
             yield replace(killed, is_final=bool(health.dead or health.stalled))
         elif health.dead:
             yield _not_restarted(view, spec, finding, was_stopped=any(stopped.values()))
-        elif health.stalled and all(
-            stopped.get(task["ID"]) or _ended_with_node(view, task) for task in health.stalled
+        elif stalled and all(
+            stopped.get(task["ID"]) or _ended_with_node(view, task) for task in stalled
         ):
             yield _interrupted(view, spec, health, finding)
         elif is_paused(service.row) and not health.is_paused_by_success:
@@ -97,8 +107,8 @@ def stopped_services(view: ClusterView) -> list[str]:
     return [name for repair in remedies if repair == start_again(name := repair.command[-1])]
 
 
-def _lacks_data(view: ClusterView, spec: homes.Spec) -> bool:
-    ties = set(filter(homes.is_constraint, homes.constraints(spec)))
+def _lacks_data(view: ClusterView, spec: ServiceSpec) -> bool:
+    ties = set(filter(homes.is_constraint, constraints(spec)))
     return bool(ties and ties & set(map(homes.constraint, homes.Homes.read(view).waiting(view))))
 
 
@@ -109,14 +119,14 @@ def _way_back(engine: Engine, service: SwarmService) -> repairs.Repair:
         return repairs.provision("deploy rollback", stack, to="return to the last good release")
     previous = service.row.get("PreviousSpec")
     # With other constraints, the earlier version could start away from its data.
-    is_safe = previous and homes.constraints(previous) == homes.constraints(service.spec)
+    is_safe = previous and constraints(previous) == constraints(service.spec)
     if is_safe and service.update_state == "paused":
         words = "docker service rollback --detach"
         return repairs.provision(words, service.name, to="return to its previous version")
     return repairs.by_hand("deploy a version that works")
 
 
-def _ended_with_node(view: ClusterView, task: Row) -> bool:
+def _ended_with_node(view: ClusterView, task: Task) -> bool:
     """Return whether a task has lost its node, or its end was reported as its Engine started."""
     status = task["Status"]
     if status["State"] in ("shutdown", "orphaned") or "constraints" in status.get("Err", ""):
@@ -129,7 +139,7 @@ def _ended_with_node(view: ClusterView, task: Row) -> bool:
     return False
 
 
-def _interrupted(view: ClusterView, spec: homes.Spec, health: Health, finding: Finding) -> Finding:
+def _interrupted(view: ClusterView, spec: ServiceSpec, health: Health, finding: Finding) -> Finding:
     reason = f"it was interrupted, and its restart delay is {restart_delay(spec):.0f} s"
     finding, start = replace(finding, reason=reason), start_again(spec["Name"])
     if health.running or _may_leave_data(view, spec):  # The command replaces all its tasks.
@@ -138,7 +148,7 @@ def _interrupted(view: ClusterView, spec: homes.Spec, health: Health, finding: F
 
 
 def _not_restarted(
-    view: ClusterView, spec: homes.Spec, finding: Finding, *, was_stopped: bool
+    view: ClusterView, spec: ServiceSpec, finding: Finding, *, was_stopped: bool
 ) -> Finding:
     name = spec["Name"]
     reason = "it exited with 0 when it was stopped" if was_stopped else finding.reason
@@ -149,16 +159,16 @@ def _not_restarted(
     if _may_leave_data(view, spec):
         tie = repairs.provision("cluster home", name, to="tie it to its data first")
         return replace(finding, choices=(tie, replace(start, purpose="start it on any node")))
-    if was_stopped and spec["TaskTemplate"]["RestartPolicy"].get("Condition") == "on-failure":
+    if was_stopped and restart_condition(spec) == "on-failure":
         return replace(finding, repair=start)
     return replace(finding, choices=(read_logs(name), start))
 
 
-def _may_leave_data(view: ClusterView, spec: homes.Spec) -> bool:
-    is_tied = any(re.match(r"node\.(id|hostname) *==", text) for text in homes.constraints(spec))
-    is_tied |= homes.has_home(spec) or "provision.pinned" in (spec.get("Labels") or {})
+def _may_leave_data(view: ClusterView, spec: ServiceSpec) -> bool:
+    is_tied = any(re.match(r"node\.(id|hostname) *==", text) for text in constraints(spec))
+    is_tied |= homes.has_home(spec) or "provision.pinned" in service_labels(spec)
     return bool(
-        homes.data_of(spec) and homes.replicas(spec) and len(view.nodes) > 1 and not is_tied
+        homes.data_of(spec) and docker_types.replicas(spec) and len(view.nodes) > 1 and not is_tied
     )
 
 
@@ -184,7 +194,7 @@ def restarts(view: ClusterView) -> Iterator[Finding]:
     for service in (service for service in reader.services() if service.id in suspects):
         name = service.name
         for history in by_replica(tasks[service.id]):
-            if not (failed := task_history.crashes(history, now)):
+            if not (failed := task_history.crashes(as_tasks(history), now)):
                 continue
             node = task_history.node_of(view, failed[0])
             created = task_history.seconds(failed[0]["CreatedAt"])
@@ -202,11 +212,11 @@ def restarts(view: ClusterView) -> Iterator[Finding]:
             break
 
 
-def _reason(tasks: list[Row]) -> str:
+def _reason(tasks: list[Task]) -> str:
     """Return the latest error of a service's tasks, or else the state of the latest task."""
-    tasks = sorted(tasks, key=lambda task: str(task["CreatedAt"]), reverse=True)
+    tasks = sorted(tasks, key=lambda task: task["CreatedAt"], reverse=True)
     if errors := [task["Status"]["Err"] for task in tasks if task["Status"].get("Err")]:
-        return str(errors[0])
+        return errors[0]
     states = [task["Status"]["State"] for task in tasks if task["Status"]["State"] != "running"]
     return "its containers exit with status 0" if "complete" in states else "".join(states[:1])
 
@@ -221,7 +231,7 @@ def data(view: ClusterView) -> Iterator[Finding]:
     volumes = {
         source: name
         for name, spec in swarm.specs.items()
-        if homes.replicas(spec) == 1 and not homes.has_home(spec)
+        if docker_types.replicas(spec) == 1 and not homes.has_home(spec)
         for source in homes.data_of(spec)
         if users[source] == 1 and not source.startswith("/")
     }
@@ -243,7 +253,7 @@ def _several_writers(view: ClusterView, swarm: homes.Homes) -> Iterator[Finding]
     """Find the replicas that write to the same files at a home, as after `docker service scale`."""
     for home in swarm.in_use():
         spec = swarm.specs[home.service]
-        count = homes.replicas(spec) or 0
+        count = docker_types.replicas(spec) or 0
         if count < 2:
             continue
         sources = homes.exclusive_data(spec)

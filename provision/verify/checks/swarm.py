@@ -5,7 +5,7 @@ import secrets
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, TypedDict
 
 from provision.access import repairs
 from provision.access.repairs import BOOTSTRAP_SWARM, READ_LOGS, UNLOCK
@@ -20,7 +20,7 @@ from provision.access.swarm import (
     renamed,
     swarm_of,
 )
-from provision.access.swarm_reader import SwarmReader, rows_of
+from provision.access.swarm_reader import SwarmReader, checked, rows_of
 from provision.access.task_history import seconds
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.docker.engine_api import segment
@@ -231,6 +231,15 @@ def write(view: ClusterView) -> Iterator[Finding]:
     return iter(())
 
 
+class _Clock(TypedDict):
+    SystemTime: str
+
+
+class _Leftover(TypedDict):
+    ID: str
+    CreatedAt: str
+
+
 def _remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
     """Remove the services or configs that interrupted checks left in the swarm. Ignore failures.
 
@@ -241,17 +250,17 @@ def _remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
     """
     filters = {"label": [LABEL]}
     try:
-        now = seconds(view.engine(manager, "read Docker's clock").get("/info")["SystemTime"])
         engine = view.engine(manager, f"list the checks' {kind}")
+        now = seconds(checked(engine, "/info", _Clock, engine.get("/info"))["SystemTime"])
         if kind == "services":
             rows = rows_of(SwarmReader(engine).services(filters))
         else:
             rows = engine.get("/configs", {"filters": filters})
-        for row in rows:
+        for row in checked(engine, f"/{kind}", list[_Leftover], rows):
             if now - seconds(row["CreatedAt"]) > LEFTOVER_AGE:
                 path = f"/{kind}/{segment(row['ID'])}"
                 view.engine(manager, f"remove one of the checks' {kind}").delete(path)
-    except NoAnswer, KeyError, TypeError, ValueError:
+    except NoAnswer, ValueError:  # A time may be unreadable.
         return
 
 

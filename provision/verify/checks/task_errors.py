@@ -6,12 +6,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from ipaddress import ip_network
 
+from provision import docker_types
 from provision.access import repairs, task_history
 from provision.access.repairs import Repair
 from provision.access.swarm import container_of
-from provision.access.swarm_reader import Row, SwarmService
+from provision.access.swarm_reader import SwarmService
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.docker.engine_api import segment
+from provision.docker_types import Row, Task
 from provision.verify.checks import start_errors
 
 _LONGEST_QUOTE = 200
@@ -34,13 +36,13 @@ class Cause:
 
 
 def explain(
-    view: ClusterView, service: SwarmService, tasks: Sequence[Row], finding: Finding
+    view: ClusterView, service: SwarmService, tasks: Sequence[Task], finding: Finding
 ) -> Finding | None:
     """Add the cause of the latest error of some tasks and its choices to a finding, if known."""
     failed = [task for task in tasks if task.get("NodeID") and _has_ended(task)]
     if not failed:
         return None
-    task = max(failed, key=lambda task: str(task["CreatedAt"]))
+    task = max(failed, key=lambda task: task["CreatedAt"])
     with suppress(NoAnswer):
         node = task_history.node_of(view, task)
         if node and (cause := _cause(view, node, service, task)):
@@ -48,7 +50,7 @@ def explain(
     return None
 
 
-def _has_ended(task: Row) -> bool:
+def _has_ended(task: Task) -> bool:
     return bool(task["Status"].get("Err")) or task["Status"]["State"] == "complete"
 
 
@@ -56,7 +58,7 @@ def read_logs(service: str) -> Repair:
     return repairs.provision("docker service logs --tail 50", service, to="read its output")
 
 
-def _cause(view: ClusterView, node: Node, service: SwarmService, task: Row) -> Cause | None:
+def _cause(view: ClusterView, node: Node, service: SwarmService, task: Task) -> Cause | None:
     error = task["Status"].get("Err")
     # Swarm reports no error if it stops an unhealthy program, and that exits with 0.
     if not error or "unhealthy container" in error:
@@ -113,7 +115,7 @@ def _update(service: str, options: str, purpose: str) -> Repair:
 
 def _quote(service: SwarmService, text: str) -> str:
     """Return the end of a program's output, without what may be its secrets."""
-    settings = service.task_template.get("ContainerSpec", {}).get("Env") or ()
+    settings = docker_types.container(service.spec).get("Env") or ()
     values = [setting.partition("=")[2] for setting in settings]
     for value in sorted(values, key=len, reverse=True):
         if len(value) >= _SHORTEST_SECRET and not value.startswith("/"):
@@ -121,7 +123,7 @@ def _quote(service: SwarmService, text: str) -> str:
     return _URL_PASSWORD.sub(rf"\1{_HIDDEN}@", text)[-_LONGEST_QUOTE:]
 
 
-def _exit(view: ClusterView, node: Node, service: SwarmService, task: Row) -> Cause | None:
+def _exit(view: ClusterView, node: Node, service: SwarmService, task: Task) -> Cause | None:
     """Quote the last line of a program that has failed."""
     if not (container_id := container_of(task)):
         return None
@@ -157,7 +159,7 @@ def _give_access(node: Node, container: Row, line: str) -> Repair | None:
     return None
 
 
-def _health_check(view: ClusterView, node: Node, service: SwarmService, task: Row) -> Cause | None:
+def _health_check(view: ClusterView, node: Node, service: SwarmService, task: Task) -> Cause | None:
     if not (container_id := container_of(task)):
         return None
     engine = view.engine(node, "read a task's health check")
@@ -201,8 +203,9 @@ def _taken_port(view: ClusterView, node: Node, port: int) -> Cause | None:
     return Cause(f"{holder.process} has its port {port} on {node.name}", (stop, other_port))
 
 
-def _overlap(view: ClusterView, node: Node, task: Row) -> Cause | None:
-    addresses = [a for row in task.get("NetworksAttachments") or () for a in row["Addresses"]]
+def _overlap(view: ClusterView, node: Node, task: Task) -> Cause | None:
+    networks = task.get("NetworksAttachments") or ()
+    addresses = [address for row in networks for address in row.get("Addresses") or ()]
     wanted = [ip_network(address, strict=False) for address in addresses]
     for network in view.engine(node, "list its networks").get("/networks"):
         if network["Scope"] != "local":

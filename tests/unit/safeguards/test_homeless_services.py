@@ -4,13 +4,14 @@ import shutil
 
 import pytest
 
-from provision.access.homes import constraints, has_home
+from provision.access.homes import has_home
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.drills import run as drills
 from provision.cluster.commands.drills.drill import DrillRun
 from provision.cluster.commands.drills.load import keep_with_data
 from provision.cluster.placement.rules import pin_of
+from provision.docker_types import constraints
 from provision.transport.pool import SessionPool
 
 

@@ -2,12 +2,12 @@
 
 import pytest
 
-from provision.access.homes import constraints
 from provision.cluster.commands.change import Target
 from provision.cluster.commands.node import remove
 from provision.cluster.commands.replace import replace
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.steps.consent import Consent
+from provision.docker_types import constraints
 from provision.errors import UsageError
 from provision.report.command_output import CommandOutput
 from tests.simulator.lab import DB

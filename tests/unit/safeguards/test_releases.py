@@ -132,7 +132,8 @@ def test_prune_removes_only_builds_that_nothing_needs(lab):
     lab.create_service("manual", replicas=0)
     service = lab.swarm.find("services", "manual")
     service["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] = in_service
-    service["PreviousSpec"] = {"TaskTemplate": {"ContainerSpec": {"Image": in_previous}}}
+    template = {"ContainerSpec": {"Image": in_previous}}
+    service["PreviousSpec"] = service["Spec"] | {"TaskTemplate": template}
     container = lab[3].start("own", "files")
     container.image, container.is_running = in_container, False
     lab[3].images |= {"web:1-0123456789ab": "tagged by hand", unused.replace("web", "api"): "a"}

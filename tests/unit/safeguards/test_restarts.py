@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
-from provision.access.homes import constraints
 from provision.cluster.commands.consul import restore_in_rebuild
 from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.swarm import install, restart
+from provision.docker_types import constraints
 from provision.errors import MachineError
 from provision.verify.checks import consul
 from tests.simulator.lab import DB

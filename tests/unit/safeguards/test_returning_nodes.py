@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from provision.access.homes import Homes, constraints, label
+from provision.access.homes import Homes, label
 from provision.agent.docker.engine_api import Engine
 from provision.cluster import journal
 from provision.cluster.cluster import Cluster
@@ -13,6 +13,7 @@ from provision.cluster.placement.restored import pin_to_data
 from provision.cluster.placement.rules import PIN, pin_of
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.look import look
+from provision.docker_types import constraints
 from provision.transport.pool import SessionPool
 from tests.simulator.lab import DB
 

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from provision import pins
+from provision.docker_types import container
 from provision.stacks import example_images, examples
 from provision.stacks.example_images import BUILT_TRAEFIK, OFFICIAL_TRAEFIK
-from provision.stacks.specs import container
 
 DEPLOY = "deploy example traefik"
 

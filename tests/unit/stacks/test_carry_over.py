@@ -3,9 +3,9 @@
 import pytest
 
 from provision.agent.docker.stack_specs import differences
+from provision.docker_types import container
 from provision.stacks.planning.earlier_releases.carry_over import LABEL, carry_over
 from provision.stacks.planning.fitting import fit
-from provision.stacks.specs import container
 from tests.unit.compose.todays_project import read
 from tests.unit.stacks.snapshots import snapshot
 

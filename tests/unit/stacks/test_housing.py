@@ -9,11 +9,11 @@ from provision.access.homes import (
     Copy,
     Home,
     constraint,
-    constraints,
     data_of,
     listing,
     read_only,
 )
+from provision.docker_types import constraints
 from provision.errors import UsageError
 from provision.stacks.planning.earlier_releases.carry_over import LABEL, READING
 from provision.stacks.planning.home_rules import needs_home

@@ -2,8 +2,9 @@
 
 import pytest
 
-from provision.access.homes import Home, constraint, constraints
+from provision.access.homes import Home, constraint
 from provision.access.usage import Usage
+from provision.docker_types import constraints
 from provision.errors import UsageError
 from provision.stacks.planning.earlier_releases.carry_over import LABEL, READING
 from provision.stacks.planning.home_rules import may_have_home

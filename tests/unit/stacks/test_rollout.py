@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from provision.access.homes import constraints
 from provision.agent.docker.stack_parts import VERSION_LABEL
 from provision.agent.docker.stack_specs import IMAGE_LABEL
 from provision.cluster.images.availability import Fault, Resolved
 from provision.cluster.images.names import PLAIN_LABEL
+from provision.docker_types import constraints, container, image_of
 from provision.errors import DataError, TaskFailed, UsageError
 from provision.stacks.planning import objects, rollback
 from provision.stacks.planning.deployment import plan_deployment
@@ -20,7 +20,7 @@ from provision.stacks.planning.rollout import stages
 from provision.stacks.planning.service_changes import ServiceChanges, may_end_tasks
 from provision.stacks.planning.volumes import kept_name
 from provision.stacks.snapshot import AskImage, AskRegistry, Image
-from provision.stacks.specs import STOPPED, container, image_of, mounts
+from provision.stacks.specs import STOPPED, mounts
 from provision.stacks.steps.data import AwaitStop, KeepVolume
 from provision.stacks.steps.history import Amend, Record, RecordFirst, Select
 from provision.stacks.steps.images import ForgetPush, NoteVolumes, RemoveImage, SendImage

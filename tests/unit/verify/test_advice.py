@@ -105,7 +105,8 @@ def explained(status, attached=0, reason=""):
     mount = {"VolumeOptions": {"DriverConfig": {"Name": "beegfs"}}}
     template["ContainerSpec"] = {"Image": "api:1", "Mounts": [mount, {}]}
     spec = {"Name": "api", "Mode": {"Replicated": {}}, "TaskTemplate": template}
-    task = {"DesiredState": "running", "NodeID": "a"}
+    task = {"ID": "t", "CreatedAt": "", "Spec": {}, "DesiredState": "running", "NodeID": "a"}
+    task["Status"] = {"State": "running"}
     task["NetworksAttachments"] = [{"Network": {"ID": "n"}}]
     network = {"Id": "n", "Name": "tiny", "IPAM": {"Config": [{"Subnet": "10.135.0.0/29"}]}}
     answers = {"/services": [], "/tasks": [task] * attached, "/networks": [network]}

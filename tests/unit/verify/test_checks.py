@@ -81,6 +81,9 @@ class Api(FakeNodes):
         if node in self.silent:
             return HttpResponse(0, error=CONNECTION_REFUSED)
         path, token = path_of(request), request.headers.get("X-Consul-Token")
+        listing = path.partition("?")[0]
+        if listing in ("/services", "/tasks") and not self.bodies.keys() & {path, listing}:
+            return HttpResponse(200, "[]")
         if path == "/v1/kv/provision/probe/anonymous":
             return response("", self._body(node, f"anonymous {request.method}"))
         if path.startswith("/v1/kv/"):

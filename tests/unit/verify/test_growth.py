@@ -139,11 +139,12 @@ def test_each_task_of_the_overlay_check_asks_a_few_peers(
     asked: dict[str, list[str]] = {}
     nodes = CountedCluster(count).nodes
     running = {"State": "running", "ContainerStatus": {"ContainerID": "c"}}
+    task = {"ID": "task", "CreatedAt": "", "Spec": {}, "DesiredState": "running"}
     access = Swarm(
         {
             "/info": {"Swarm": {"ControlAvailable": True}},
             "/nodes": [node_row(n.name) for n in nodes],
-            "/tasks": [{"ID": "task", "NodeID": n.name, "Status": running} for n in nodes],
+            "/tasks": [task | {"NodeID": n.name, "Status": running} for n in nodes],
             "/": {"Id": "exec"},
         }
     )

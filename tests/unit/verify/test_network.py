@@ -83,6 +83,22 @@ def test_without_a_usable_firewall_the_advice_is_the_security_group(firewalls: A
     assert "reboot" not in fix
 
 
+@pytest.mark.parametrize(
+    ("step", "answer", "problem"),
+    [
+        ("_watch", {"interfaces": {}}, "is_member is missing"),
+        ("_send", [], "0 results for"),
+        ("_arrivals", {"datagrams": [[0]]}, "datagrams[0] is not a list of 2 values"),
+    ],
+)
+def test_a_malformed_answer_is_no_blocked_port(step: str, answer: Any, problem: str) -> None:
+    nodes = swarm(3)
+    usual = getattr(nodes, step)
+    setattr(nodes, step, lambda node, *rest: answer if node.name == "n2" else usual(node, *rest))
+    (line,) = lines(network.ports, nodes)
+    assert line.startswith(f"n2 cannot test the network: its answer cannot be read: {problem}")
+
+
 def test_an_unreachable_node_is_no_blocked_port() -> None:
     nodes = swarm(5)
     nodes.unreachable = {"n4"}

@@ -21,7 +21,8 @@ def known_name(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def task(node: str, state: str = "running", error: str = "", **fields: str) -> dict[str, Any]:
     status = {"State": state, "Err": error, "ContainerStatus": {"ContainerID": "c1"}}
-    return {"ID": "t", "NodeID": node, "Status": status, "CreatedAt": "1", **fields}
+    row = {"ID": "t", "NodeID": node, "Spec": {}, "DesiredState": "running", "CreatedAt": "1"}
+    return {**row, "Status": status, **fields}
 
 
 def swarm(state: str) -> ClusterView:

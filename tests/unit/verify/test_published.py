@@ -38,10 +38,11 @@ def view(
 ) -> ClusterView:
     """Return a swarm with one service. ``chosen`` adds a port whose number the nodes choose."""
     bound = {"PublishedPort": number, "TargetPort": 80, "Protocol": "tcp", "PublishMode": "host"}
+    ports = [bound | declared, *[bound | {"PublishedPort": None}] * chosen]
     service = {
         "ID": "s1",
         "Spec": {"Name": "web", "Mode": {kind: {}}, "TaskTemplate": {}},
-        "Endpoint": {"Ports": [bound | declared, *[bound | {"PublishedPort": None}] * chosen]},
+        "Endpoint": {"Ports": [{k: v for k, v in port.items() if v is not None} for port in ports]},
         "ServiceStatus": {"RunningTasks": len(task_nodes), "DesiredTasks": len(task_nodes)},
     }
     bound = bound | declared | {"PublishedPort": number}
@@ -53,7 +54,7 @@ def view(
         "/nodes": [{"ID": n.name, "Description": {"Hostname": n.name}, **member} for n in NODES],
         "/tasks": [
             {"ServiceID": "s1", "NodeID": node, "DesiredState": "running", "Status": status}
-            | {"Slot": slot, "CreatedAt": "", "Spec": {}}
+            | {"ID": f"t{slot}", "Slot": slot, "CreatedAt": "", "Spec": {}}
             for slot, node in enumerate(task_nodes, 1)
         ],
     }

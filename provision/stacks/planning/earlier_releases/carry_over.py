@@ -11,13 +11,22 @@ with the tasks. ``earlier_reading`` keeps it until the files adopt today's readi
 import copy
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
-from typing import Any
 
 from provision.agent.docker.service_state import is_job
 from provision.agent.docker.stack_specs import differences, keep_earlier_sources
 from provision.compose.for_swarm import IMPLIED_KEY, SHARED_MEMORY, Implied
 from provision.compose.objections import Unfollowed
 from provision.compose.stack import Stack
+from provision.docker_types import (
+    ServiceSpec,
+    attachments,
+    configs_of,
+    mount_list,
+    restart_condition,
+    secrets_of,
+    service_labels,
+    set_label,
+)
 from provision.errors import DataError
 from provision.stacks.planning.earlier_releases.earlier_reading import (
     EARLIER,
@@ -33,16 +42,17 @@ UNTIL = (
     f"until its tasks are replaced; add `{LABEL}: {EARLIER}` to its deploy.labels to do that now"
 )
 
-Spec = dict[str, Any]
 
-
-def is_carried_over(spec: Mapping[str, Any]) -> bool:
+def is_carried_over(spec: ServiceSpec) -> bool:
     """Return whether nothing may replace the tasks of a service that ``carry_over`` returned."""
-    return LABEL not in (spec.get("Labels") or {})
+    return LABEL not in service_labels(spec)
 
 
 def carry_over(
-    stack: Stack, running: Mapping[str, Spec], lasting: Collection[str], warn: Callable[[str], None]
+    stack: Stack,
+    running: Mapping[str, ServiceSpec],
+    lasting: Collection[str],
+    warn: Callable[[str], None],
 ) -> Stack:
     """Return the stack without the settings that would disturb its running services.
 
@@ -76,11 +86,13 @@ def carry_over(
         if undisturbed:
             services[index] = undisturbed
         else:
-            spec["Labels"][LABEL] = EARLIER if name in with_earlier else READING
+            set_label(spec, LABEL, EARLIER if name in with_earlier else READING)
     return replace(stack, services=services, objections=objections)
 
 
-def _relies_on_restarts(wanted: Spec, old: Spec, implied: Implied, is_lasting: bool) -> bool:
+def _relies_on_restarts(
+    wanted: ServiceSpec, old: ServiceSpec, implied: Implied, is_lasting: bool
+) -> bool:
     """Return whether a service is a server that restarts, unlike a migration that Swarm repeats."""
     if not _restarts(old) or is_job(old) or was_reviewed(old):
         return False
@@ -90,8 +102,8 @@ def _relies_on_restarts(wanted: Spec, old: Spec, implied: Implied, is_lasting: b
 
 
 def _keeping_tasks(
-    wanted: Spec, old: Spec, implied: Implied, warn: Callable[[str], None]
-) -> Spec | None:
+    wanted: ServiceSpec, old: ServiceSpec, implied: Implied, warn: Callable[[str], None]
+) -> ServiceSpec | None:
     """Return a Spec without the implied settings that the running one lacks, and warn of them.
 
     Return None if all settings apply now: the service or its file has the label, or its tasks are
@@ -115,18 +127,18 @@ def _keeping_tasks(
     return spec
 
 
-def _keep_aliases(spec: Spec, old: Spec) -> None:
+def _keep_aliases(spec: ServiceSpec, old: ServiceSpec) -> None:
     """Give a service its present aliases in the networks in which it asks for none.
 
     The first release gave aliases to the network host, where they have no effect.
     """
-    for network in spec["TaskTemplate"]["Networks"]:
-        for old_network in old["TaskTemplate"].get("Networks") or ():
+    for network in attachments(spec):
+        for old_network in attachments(old):
             if network["Target"] == old_network["Target"] and "Aliases" in old_network:
                 network.setdefault("Aliases", old_network["Aliases"])
 
 
-def _postpone_container_name(spec: Spec, old: Spec, implied: Implied) -> bool:
+def _postpone_container_name(spec: ServiceSpec, old: ServiceSpec, implied: Implied) -> bool:
     """Remove that alias where the running service lacks it, and return whether it does."""
     lacking = []
     for aliases, old_aliases in zip(_aliases(spec), _aliases(old), strict=False):
@@ -137,18 +149,18 @@ def _postpone_container_name(spec: Spec, old: Spec, implied: Implied) -> bool:
     return bool(lacking)
 
 
-def _postpone_shm_size(spec: Spec, old: Spec, implied: Implied) -> bool:
+def _postpone_shm_size(spec: ServiceSpec, old: ServiceSpec, implied: Implied) -> bool:
     """Remove the mount of ``shm_size`` if the running service lacks it, and return True if so."""
     if not implied.has_shm_size:
         return False
-    if any(mount["Target"] == SHARED_MEMORY for mount in _mounts(old)):
+    if any(mount["Target"] == SHARED_MEMORY for mount in mount_list(old)):
         return False
-    mounts = _mounts(spec)
+    mounts = mount_list(spec)
     mounts[:] = [mount for mount in mounts if mount["Target"] != SHARED_MEMORY]
     return True
 
 
-def _postpone_restart_policy(spec: Spec, old: Spec, implied: Implied) -> bool:
+def _postpone_restart_policy(spec: ServiceSpec, old: ServiceSpec, implied: Implied) -> bool:
     """Remove an implied policy if the running service always restarts, and return whether so."""
     is_implied = implied.restarts_on_failure or (implied.runs_once and is_job(spec))
     ends_restarts = _restarts(old) and not _restarts(spec)
@@ -158,7 +170,7 @@ def _postpone_restart_policy(spec: Spec, old: Spec, implied: Implied) -> bool:
     return True
 
 
-def _undo_restart_policy(spec: Spec, implied: Implied) -> None:
+def _undo_restart_policy(spec: ServiceSpec, implied: Implied) -> None:
     """Give a service only the restart and update settings that its ``deploy`` section has."""
     task = spec["TaskTemplate"]
     if implied.deploy.get("restart_policy") is None:
@@ -173,29 +185,25 @@ def _undo_restart_policy(spec: Spec, implied: Implied) -> None:
         spec.pop("UpdateConfig", None)
 
 
-def _replaces_tasks(wanted: Spec, old: Spec) -> bool:
+def _replaces_tasks(wanted: ServiceSpec, old: ServiceSpec) -> bool:
     """Return whether two Specs differ in their tasks, other than in where those run."""
     wanted = copy.deepcopy(wanted)
     old = copy.deepcopy(old)
     keep_earlier_sources(old, wanted)
-    for kind in ("Secret", "Config"):  # The wanted ones have only their names yet.
-        for reference in old["TaskTemplate"]["ContainerSpec"].get(f"{kind}s") or ():
-            reference.pop(f"{kind}ID", None)
+    for secret in secrets_of(old):  # The wanted ones have only their names yet.
+        secret.pop("SecretID", None)
+    for config in configs_of(old):
+        config.pop("ConfigID", None)
     task_paths = [path for path in differences(old, wanted) if path.startswith("TaskTemplate.")]
     return any(not path.startswith("TaskTemplate.Placement.") for path in task_paths)
 
 
-def _restarts(spec: Spec) -> bool:
+def _restarts(spec: ServiceSpec) -> bool:
     """Return whether Swarm restarts a service's tasks however they end, which is its default."""
-    policy = spec["TaskTemplate"].get("RestartPolicy") or {}
-    return policy.get("Condition") in (None, "any")
+    return restart_condition(spec) in ("", "any")
 
 
-def _aliases(spec: Spec) -> list[list[str]]:
+def _aliases(spec: ServiceSpec) -> list[list[str]]:
     """Return the Spec's own list of aliases for each network, sorted by the networks' names."""
-    networks = sorted(spec["TaskTemplate"].get("Networks") or (), key=lambda row: row["Target"])
+    networks = sorted(attachments(spec), key=lambda row: row["Target"])
     return [network.get("Aliases") or [] for network in networks]
-
-
-def _mounts(spec: Spec) -> list[Spec]:
-    return spec["TaskTemplate"]["ContainerSpec"].get("Mounts") or []

@@ -15,6 +15,7 @@ from provision.agent.docker.stack_specs import IMAGE_LABEL
 from provision.compose.review import READING_LABEL
 from provision.compose.section import Section
 from provision.compose.stack import Stack
+from provision.docker_types import ServiceSpec, attachments, configs_of, secrets_of, service_labels
 from provision.errors import DataError, Location
 from provision.stacks.planning.earlier_releases.spec_settings import (
     CONTAINER,
@@ -35,7 +36,6 @@ EARLIER = "1"
 READING = "2"
 """Its value for today's reading."""
 
-Spec = dict[str, Any]
 
 _ADOPT = f"add `x-provision: {{compose: {READING}}}` at the top level of the Compose file"
 _IMAGE = (*CONTAINER, "Image")
@@ -51,9 +51,9 @@ class _Services:
         adopted: those with the label for today's reading, in the swarm or in the files.
     """
 
-    running: Mapping[str, Spec]
-    earlier: Mapping[str, Spec]
-    current: Mapping[str, Spec]
+    running: Mapping[str, ServiceSpec]
+    earlier: Mapping[str, ServiceSpec]
+    current: Mapping[str, ServiceSpec]
     adopted: set[str]
 
 
@@ -82,12 +82,12 @@ class _Object(NamedTuple):
 class _Definition:
     """An object's entry in a stack, and the section of the Compose file that declares it."""
 
-    entry: Spec
+    entry: dict[str, Any]
     section: Section
 
 
 def with_earlier_reading(
-    stack: Stack, running: Mapping[str, Spec], warn: Callable[[str], None]
+    stack: Stack, running: Mapping[str, ServiceSpec], warn: Callable[[str], None]
 ) -> tuple[Stack, Collection[str]]:
     """Return the stack with what it keeps, and the services that stay with the earlier reading.
 
@@ -229,7 +229,7 @@ def _has_mount_that_current_lacks(key: Key, running: Settings, current: Settings
     return any(is_mounted_within(running_key, target) for running_key in running)
 
 
-def _versions(name: str, wanted: Mapping[str, Spec], services: _Services) -> _Versions:
+def _versions(name: str, wanted: Mapping[str, ServiceSpec], services: _Services) -> _Versions:
     """Return a running service's settings. If today's reading lacks it, that has only its name."""
     current = services.current.get(name, {"Name": name})
     return _Versions(
@@ -303,7 +303,9 @@ def _disputed_objects(earlier: Stack, current: Stack) -> list[_Object]:
     return disputed
 
 
-def _with_services(stack: Stack, specs: Mapping[str, Spec], origins: Mapping[str, Stack]) -> Stack:
+def _with_services(
+    stack: Stack, specs: Mapping[str, ServiceSpec], origins: Mapping[str, Stack]
+) -> Stack:
     """Return the stack with these services, each with the declaration of its reading.
 
     Parameters:
@@ -364,10 +366,9 @@ def _needed_objects(stack: Stack, earlier: Stack) -> dict[str, set[str]]:
     secrets = {entry["name"] for entry in earlier.secrets}
     configs = {entry["name"] for entry in earlier.configs}
     for spec in stack.services:
-        task = spec["TaskTemplate"]
-        networks.update(network["Target"] for network in task["Networks"])
-        secrets.update(secret["SecretName"] for secret in task["ContainerSpec"].get("Secrets", ()))
-        configs.update(config["ConfigName"] for config in task["ContainerSpec"].get("Configs", ()))
+        networks.update(network["Target"] for network in attachments(spec))
+        secrets.update(secret["SecretName"] for secret in secrets_of(spec))
+        configs.update(config["ConfigName"] for config in configs_of(spec))
     return {"networks": networks, "secrets": secrets, "configs": configs}
 
 
@@ -391,10 +392,10 @@ def _awaited(stack: Stack, name: str) -> dict[str, str]:
     return {other: condition for other, condition in conditions.items() if condition != "started"}
 
 
-def _by_name(stack: Stack) -> dict[str, Spec]:
+def _by_name(stack: Stack) -> dict[str, ServiceSpec]:
     return {spec["Name"]: spec for spec in stack.services}
 
 
-def _label(spec: Spec) -> str | None:
-    labels = spec.get("Labels") or {}
+def _label(spec: ServiceSpec) -> str | None:
+    labels = service_labels(spec)
     return labels.get(LABEL)

@@ -8,9 +8,10 @@ import copy
 import re
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import PurePosixPath
-from typing import Any
+from typing import Any, cast
 
 from provision.agent.docker.stack_specs import differences
+from provision.docker_types import ServiceSpec
 
 Key = tuple[str, ...]
 Settings = dict[Key, Any]
@@ -53,7 +54,7 @@ def settings_of(spec: Mapping[str, Any], parent: Key = ()) -> Settings:
     return settings
 
 
-def spec_of(settings: Settings) -> dict[str, Any]:
+def spec_of(settings: Settings) -> ServiceSpec:
     """Return the Spec with these settings, except those whose value is None."""
     spec: dict[str, Any] = {}
     for key in sorted(settings):
@@ -65,7 +66,7 @@ def spec_of(settings: Settings) -> dict[str, Any]:
             _part(spec, CONTAINER).setdefault(list_name, []).append(value)
         else:
             _part(spec, key[:-1])[key[-1]] = value
-    return spec
+    return cast(ServiceSpec, spec)
 
 
 def _part(spec: dict[str, Any], path: Key) -> dict[str, Any]:

@@ -4,18 +4,18 @@ from collections.abc import Mapping
 
 from provision.agent.docker.stack_specs import IMAGE_LABEL
 from provision.compose.stack import Stack
+from provision.docker_types import ServiceSpec, service_labels
 from provision.errors import DataError
 from provision.stacks.planning.earlier_releases.spec_settings import agree, describe, settings_of
-from provision.stacks.specs import Row
 
 REVIEWED = "provision.reviewed"
 
 
-def was_reviewed(spec: Row) -> bool:
-    return REVIEWED in (spec.get("Labels") or {})
+def was_reviewed(spec: ServiceSpec) -> bool:
+    return REVIEWED in service_labels(spec)
 
 
-def refuse_unread_dotenv(stack: Stack, running: Mapping[str, Row]) -> None:
+def refuse_unread_dotenv(stack: Stack, running: Mapping[str, ServiceSpec]) -> None:
     """Raise DataError if a service runs with the values that its files have without ``.env``.
 
     Such a stack was deployed with -c, which did not read that file. It may be for development.
@@ -42,7 +42,7 @@ def refuse_unread_dotenv(stack: Stack, running: Mapping[str, Row]) -> None:
             )
 
 
-def _changed_by_dotenv(old: Row, without_file: Row, with_file: Row) -> str:
+def _changed_by_dotenv(old: ServiceSpec, without_file: ServiceSpec, with_file: ServiceSpec) -> str:
     """Return the names of the running settings that have their values from before ``.env``."""
     running, before, after = map(settings_of, (old, without_file, with_file))
     changed = []

@@ -4,10 +4,10 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from provision.access import homes
+from provision.docker_types import ServiceSpec
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.writers import written
 from provision.stacks.snapshot import AskProgram, Container, StackSnapshot
-from provision.stacks.specs import Row
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,14 +23,14 @@ class Outcome:
         restarted: the services that lose some of their present tasks, or get new ones.
     """
 
-    specs: Mapping[str, Row]
+    specs: Mapping[str, ServiceSpec]
     renamed: Mapping[str, str]
     nodes: Mapping[str, Collection[str]]
     rescued: Mapping[str, str]
     renewed: Collection[str] = ()
     restarted: Collection[str] = ()
 
-    def successor(self, service: str) -> Row | None:
+    def successor(self, service: str) -> ServiceSpec | None:
         """Return what a running service becomes, under whatever name, or None if it is removed."""
         return self.specs.get(_new_name(service, self.renamed))
 
@@ -40,7 +40,7 @@ def _new_name(service: str, renamed: Mapping[str, str]) -> str:
     return new_names.get(service, service)
 
 
-def mounted(spec: Row) -> set[str]:
+def mounted(spec: ServiceSpec) -> set[str]:
     """Return the volumes and paths that a service reads or writes."""
     return {*written(spec), *homes.read_only(spec)}
 

@@ -5,6 +5,7 @@ from collections.abc import Collection
 from provision.access import homes
 from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS
+from provision.docker_types import ServiceSpec, placement_of, replicas
 from provision.notices import Notice
 from provision.stacks.planning.left_behind.outcome import (
     Outcome,
@@ -18,7 +19,7 @@ from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.programs import renewed_targets
 from provision.stacks.planning.volumes import has_only_files_of_image
 from provision.stacks.snapshot import Container, StackSnapshot
-from provision.stacks.specs import SCRATCH, Row, is_disposable, mounts
+from provision.stacks.specs import SCRATCH, is_disposable, mounts
 
 
 def name_unseen_files(plan: StackPlan, outcome: Outcome) -> None:
@@ -97,7 +98,7 @@ def _was_left_earlier(snapshot: StackSnapshot, container: Container, source: str
     if container.is_running or ANONYMOUS.fullmatch(source):
         return False
     if not is_part_of_any(snapshot, source, mounted(spec)):
-        return homes.replicas(spec) == 0
+        return replicas(spec) == 0
     if not homes.has_home(spec):
         return False
     home = snapshot.layout.records[container.service]
@@ -114,10 +115,8 @@ def _stays_in_sight(
     new = outcome.successor(container.service)
     if new and _outlasts_plan(snapshot, outcome, container):
         return True
-    if new:
-        successors = [new]
-    else:
-        successors = [spec for spec in outcome.specs.values() if homes.replicas(spec) != 0]
+    with_tasks = [spec for spec in outcome.specs.values() if replicas(spec) != 0]
+    successors = [new] if new else with_tasks
     final_source = outcome.rescued.get(source, source)
     return any(
         _will_see(snapshot, outcome, spec, container.node, final_source) for spec in successors
@@ -140,7 +139,9 @@ def _outlasts_plan(snapshot: StackSnapshot, outcome: Outcome, container: Contain
     return container.node in outcome.nodes[name]
 
 
-def _will_see(snapshot: StackSnapshot, outcome: Outcome, spec: Row, node: str, source: str) -> bool:
+def _will_see(
+    snapshot: StackSnapshot, outcome: Outcome, spec: ServiceSpec, node: str, source: str
+) -> bool:
     """Return whether a service is certain to have a task with a node's source."""
     name = spec["Name"]
     if not is_part_of_any(snapshot, source, mounted(spec)):
@@ -150,20 +151,20 @@ def _will_see(snapshot: StackSnapshot, outcome: Outcome, spec: Row, node: str, s
             if container.node == node and _outlasts_plan(snapshot, outcome, container):
                 return True
     next_nodes = list(outcome.nodes.get(name, ()))
-    is_global = homes.replicas(spec) is None and "ReplicatedJob" not in spec["Mode"]
+    is_global = replicas(spec) is None and "ReplicatedJob" not in spec["Mode"]
     if is_global:
         return node in next_nodes
     return node in _certain_nodes(spec, next_nodes)
 
 
-def _certain_nodes(spec: Row, nodes: Collection[str]) -> Collection[str]:
+def _certain_nodes(spec: ServiceSpec, nodes: Collection[str]) -> Collection[str]:
     """Return the nodes that get a task of a replicated service which can run on these."""
     if len(nodes) == 1:
         return nodes
     # Swarm gives each new task the node with the fewest, which is the one that a task has left.
     stops_first = (spec.get("UpdateConfig") or {}).get("Order") != "start-first"
-    has_preferences = bool((spec["TaskTemplate"].get("Placement") or {}).get("Preferences"))
-    fills_all_nodes = (homes.replicas(spec) or 0) >= len(nodes)
+    has_preferences = bool(placement_of(spec).get("Preferences"))
+    fills_all_nodes = (replicas(spec) or 0) >= len(nodes)
     return nodes if fills_all_nodes and stops_first and not has_preferences else ()
 
 
@@ -181,7 +182,7 @@ def _name_anonymous_files(
         plan.leave(source, [container.node], Notice.warning(problem))
         return
     remedy = ""
-    if new and homes.replicas(plan.snapshot.running[service]) == 1:
+    if new and replicas(plan.snapshot.running[service]) == 1:
         remedy = f"if they are data, mount a named volume at {target}, or else {DISPOSE}"
     elif new:
         remedy = f"if they are no data, {DISPOSE}"
@@ -199,7 +200,7 @@ def _name_left_files(
         plan.leave(source, nodes, Notice.warning(text))
         return
     name = new["Name"]
-    if homes.replicas(new) == 0:  # ``_name_distant_files`` decides when it starts again.
+    if replicas(new) == 0:  # ``_name_distant_files`` decides when it starts again.
         plan.leave(source, nodes)
         return
 
@@ -219,7 +220,11 @@ def _name_left_files(
 
 
 def _has_chosen_copy(
-    snapshot: StackSnapshot, outcome: Outcome, spec: Row, source: str, others: Collection[str]
+    snapshot: StackSnapshot,
+    outcome: Outcome,
+    spec: ServiceSpec,
+    source: str,
+    others: Collection[str],
 ) -> bool:
     """Return whether the user has chosen a service's home, or it has the other nodes' files."""
     name = spec["Name"]
@@ -243,15 +248,15 @@ def _may_start_elsewhere(service: str, files: str) -> tuple[str, str]:
     return problem, f"constrain it to its nodes, or {DISPOSE}"
 
 
-def _name_distant_files(plan: StackPlan, outcome: Outcome, spec: Row) -> None:
+def _name_distant_files(plan: StackPlan, outcome: Outcome, spec: ServiceSpec) -> None:
     """Note a loss if replicas without a home start anew, and may all miss a node with files."""
     snapshot = plan.snapshot
     name = spec["Name"]
-    has_replicas_without_home = (homes.replicas(spec) or 0) > 1 and not homes.has_home(spec)
+    has_replicas_without_home = (replicas(spec) or 0) > 1 and not homes.has_home(spec)
     if name not in plan.diff or not has_replicas_without_home:
         return
     old = snapshot.running.get(outcome.renamed.get(name, name))
-    if old and homes.replicas(old) != 0:
+    if old and replicas(old) != 0:
         return
     certain_nodes = _certain_nodes(spec, outcome.nodes[name])
     for source in sorted(homes.data_of(spec).keys() - _sources_in_use(snapshot)):
@@ -264,7 +269,7 @@ def _name_distant_files(plan: StackPlan, outcome: Outcome, spec: Row) -> None:
             plan.lose(source, nodes, *_may_start_elsewhere(name, files))
 
 
-def _name_silent_holders(plan: StackPlan, outcome: Outcome, spec: Row) -> None:
+def _name_silent_holders(plan: StackPlan, outcome: Outcome, spec: ServiceSpec) -> None:
     """Note a loss if a service begins to use data that only a silent node may have."""
     snapshot = plan.snapshot
     name = spec["Name"]

@@ -4,6 +4,7 @@ import posixpath
 from collections.abc import Collection
 
 from provision.access import homes
+from provision.docker_types import ServiceSpec, replicas
 from provision.notices import Notice, Severity
 from provision.stacks.planning.left_behind.outcome import (
     Outcome,
@@ -18,7 +19,7 @@ from provision.stacks.planning.programs import renewed_targets
 from provision.stacks.planning.volumes import kept_volumes
 from provision.stacks.planning.writers import has_same_image, possible_nodes, written
 from provision.stacks.snapshot import AskIsEmpty, StackSnapshot
-from provision.stacks.specs import Row, file_targets, is_disposable, is_within, mounts
+from provision.stacks.specs import file_targets, is_disposable, is_within, mounts
 
 
 def name_unused_data(plan: StackPlan, outcome: Outcome, replaced: Collection[str]) -> None:
@@ -60,7 +61,7 @@ def name_unused_data(plan: StackPlan, outcome: Outcome, replaced: Collection[str
                 plan.leave(source, nodes, Notice(severity, message))
 
 
-def _possible_holders(snapshot: StackSnapshot, spec: Row, source: str) -> list[str]:
+def _possible_holders(snapshot: StackSnapshot, spec: ServiceSpec, source: str) -> list[str]:
     """Return the nodes with files in a source, or else a service's nodes that do not answer."""
     holders = snapshot.holders(source)
     if holders:
@@ -68,7 +69,7 @@ def _possible_holders(snapshot: StackSnapshot, spec: Row, source: str) -> list[s
     return sorted(possible_nodes(snapshot, spec) - snapshot.copies.keys())
 
 
-def _data_by_target(spec: Row) -> dict[str, str]:
+def _data_by_target(spec: ServiceSpec) -> dict[str, str]:
     """Return the volumes and paths with a service's data, by their targets."""
     data = homes.data_of(spec)
     by_target = {}
@@ -79,7 +80,9 @@ def _data_by_target(spec: Row) -> dict[str, str]:
     return by_target
 
 
-def _name_displaced_data(plan: StackPlan, outcome: Outcome, old: Row, new: Row) -> None:
+def _name_displaced_data(
+    plan: StackPlan, outcome: Outcome, old: ServiceSpec, new: ServiceSpec
+) -> None:
     """Note the data that a service no longer finds at its target.
 
     The target gets another source or none, or a new mount inside it hides some of the files.
@@ -109,7 +112,7 @@ def _name_displaced_data(plan: StackPlan, outcome: Outcome, old: Row, new: Row) 
 
 
 def _has_outdated_program(
-    plan: StackPlan, outcome: Outcome, old: Row, new: Row, target: str
+    plan: StackPlan, outcome: Outcome, old: ServiceSpec, new: ServiceSpec, target: str
 ) -> bool:
     """Return whether a kept volume only gives way to the one for another image's program."""
     if target not in kept_volumes(old) or target not in kept_volumes(new):
@@ -125,7 +128,9 @@ def _has_outdated_program(
     return True  # No task has run with it, or the one that did has failed.
 
 
-def _name_hidden_files(plan: StackPlan, old: Row, new: Row, target: str, source: str) -> None:
+def _name_hidden_files(
+    plan: StackPlan, old: ServiceSpec, new: ServiceSpec, target: str, source: str
+) -> None:
     """Note the files of a source that a new mount inside it hides."""
     snapshot = plan.snapshot
     for inner in sorted(_added_targets(old, new)):
@@ -151,20 +156,22 @@ def _name_hidden_files(plan: StackPlan, old: Row, new: Row, target: str, source:
             plan.warn(problem)
 
 
-def _added_targets(old: Row, new: Row) -> set[str]:
+def _added_targets(old: ServiceSpec, new: ServiceSpec) -> set[str]:
     """Return where a service gets new mounts, configs and secrets, other than its kept volumes."""
     old_targets = {*mounts(old), *file_targets(old)}
     new_targets = {*mounts(new), *file_targets(new)}
     return new_targets - old_targets - kept_volumes(new).keys()
 
 
-def _empty_data(snapshot: StackSnapshot, spec: Row) -> dict[str, str]:
+def _empty_data(snapshot: StackSnapshot, spec: ServiceSpec) -> dict[str, str]:
     """Return those of ``_data_by_target`` that have files on no node."""
     data = _data_by_target(spec)
     return {target: source for target, source in data.items() if not snapshot.holders(source)}
 
 
-def _name_data_of_former_self(plan: StackPlan, spec: Row, still_mounted: Collection[str]) -> None:
+def _name_data_of_former_self(
+    plan: StackPlan, spec: ServiceSpec, still_mounted: Collection[str]
+) -> None:
     """Note a loss if a service returns after its removal, with new volumes in place of its data."""
     snapshot = plan.snapshot
     home = snapshot.layout.records.get(spec["Name"])
@@ -177,7 +184,9 @@ def _name_data_of_former_self(plan: StackPlan, spec: Row, still_mounted: Collect
             plan.lose(source, [home.node], problem, f"to keep them, mount {source} again")
 
 
-def _name_data_of_replaced_service(plan: StackPlan, outcome: Outcome, old: Row, new: Row) -> None:
+def _name_data_of_replaced_service(
+    plan: StackPlan, outcome: Outcome, old: ServiceSpec, new: ServiceSpec
+) -> None:
     """Note a loss if a service and its volume seem to have got new names at once."""
     snapshot = plan.snapshot
     if not has_same_image(new, old):
@@ -206,7 +215,7 @@ def _name_data_of_replaced_service(plan: StackPlan, outcome: Outcome, old: Row, 
         )
 
 
-def _name_data_of_other_stacks(plan: StackPlan, outcome: Outcome, spec: Row) -> None:
+def _name_data_of_other_stacks(plan: StackPlan, outcome: Outcome, spec: ServiceSpec) -> None:
     """Name the data that a new stack's service has under another stack's name."""
     snapshot = plan.snapshot
     suffix = spec["Name"].removeprefix(snapshot.stack)  # For shop_db, this is "_db".
@@ -239,7 +248,7 @@ def _is_former_name(snapshot: StackSnapshot, outcome: Outcome, other_stack: str)
     """
     prefix = f"{other_stack}_"
     for name, spec in snapshot.layout.specs.items():
-        if name.startswith(prefix) and homes.replicas(spec) != 0:
+        if name.startswith(prefix) and replicas(spec) != 0:
             return False
     for name, home in snapshot.layout.records.items():
         has_files = name.startswith(prefix) and any(map(snapshot.holders, home.data))
