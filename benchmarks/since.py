@@ -21,7 +21,7 @@ from common.results import save
 
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
-from provision.testing.changes import cache
+from provision.rehearsal.changes import cache
 
 PACKAGE = "- name: Install nginx\n  ansible.builtin.apt: {name: nginx, update_cache: true}\n\n"
 HOSTS = "".join(f"web{n} ansible_host=198.51.100.{n} ansible_user=root\n" for n in (1, 2, 3))

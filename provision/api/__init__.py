@@ -1,13 +1,13 @@
 """Use clusters from Python programs.
 
 ``lifecycle`` opens and creates clusters, and ``cluster`` has what a program can do with one.
-``commands`` runs playbooks and checks in a child process, and ``connections`` connects Fabric to
-nodes; ``arguments`` checks what callers pass. Only the names in ``__all__`` are supported;
+``commands`` runs playbooks, checks and rehearsals in a worker. ``connections`` connects Fabric to
+nodes, and ``arguments`` checks what callers pass. Only the names in ``__all__`` are supported;
 docs/reference/python.md describes them.
 """
 
-from provision.api.cluster import Cluster, PlayResult
-from provision.api.commands import CommandFailed
+from provision.api.cluster import Cluster
+from provision.api.commands import CommandFailed, PlayResult, RehearsalResult, play, rehearse
 from provision.api.lifecycle import create_cluster, open_cluster, throwaway_cluster
 from provision.notices import Notice, Severity
 
@@ -16,8 +16,11 @@ __all__ = [
     "CommandFailed",
     "Notice",
     "PlayResult",
+    "RehearsalResult",
     "Severity",
     "create_cluster",
     "open_cluster",
+    "play",
+    "rehearse",
     "throwaway_cluster",
 ]

@@ -1,7 +1,8 @@
 """Read the arguments of the API. Each function raises UsageError for a wrong value."""
 
+import json
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from provision.cluster.model import sizes
@@ -18,6 +19,30 @@ def text(name: str, value: object) -> str:
 def path(name: str, value: object) -> str:
     """Return a path as text."""
     return text(name, os.fspath(value) if isinstance(value, os.PathLike) else value)
+
+
+def as_json(variables: Mapping[str, Any] | None) -> str:
+    """Return variables as JSON, with paths as text. Raises UsageError for other objects."""
+    try:
+        mapping = dict(variables or {})
+    except TypeError, ValueError:
+        raise UsageError(
+            f"variables cannot be of type {type(variables).__name__}", hint="pass a dictionary"
+        ) from None
+    try:
+        return json.dumps(mapping, default=os.fspath, ensure_ascii=False)
+    except (TypeError, ValueError) as error:
+        raise UsageError(
+            f"the variables cannot be converted to JSON: {error}",
+            hint="use only text, paths, numbers, booleans, None, lists and dictionaries",
+        ) from None
+
+
+def pattern(limit: str | None) -> str | None:
+    """Return a limit. A list of hosts that turned out empty must not select all of them."""
+    if limit is not None and not text("limit", limit).strip():
+        raise UsageError("the limit is empty", hint="name some hosts, or use None for all")
+    return limit
 
 
 def request_values(**arguments: object) -> dict[str, Any]:

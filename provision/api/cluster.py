@@ -1,44 +1,29 @@
 """The operations on an existing cluster."""
 
-import json
 import os
-import tempfile
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 lazy from fabric import Connection, ThreadingGroup
 
-from provision.api import arguments
-from provision.api.commands import run_command
+from provision.api import arguments, commands
+from provision.api.commands import PlayResult
 from provision.cluster.cluster import Cluster as StoredCluster
 from provision.cluster.commands.bootstrap.command import bootstrap
 from provision.cluster.commands.down import down
 from provision.cluster.executor.caller import Caller, calling
 from provision.cluster.executor.other_project import Named
 from provision.cluster.project.workspace import select_cluster, selected_cluster
-from provision.errors import Location, UsageError
+from provision.errors import UsageError
+from provision.invocation.invocation import Invocation
 from provision.machines.store import ClusterStore
-from provision.notices import Notice, Severity, kept_by
+from provision.notices import Notice, kept_by
 from provision.report.command_output import CommandOutput
 lazy from provision.api.connections import connection_to
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PlayResult:
-    """The result of a playbook that succeeded.
-
-    Parameters:
-        changed: the number of changed tasks by host. It is empty if nothing changed.
-        output: everything that `provision play` printed.
-        notices: the warnings of the run.
-    """
-
-    changed: Mapping[str, int]
-    output: str = field(repr=False)
-    notices: tuple[Notice, ...] = field(default=(), repr=False)
+lazy from provision.commands.verify import VerifyRequest, verify
 
 
 class Cluster:
@@ -109,27 +94,12 @@ class Cluster:
             CommandFailed: the playbook is not valid, matches no host, or failed on one.
         """
         store = self._open().store
-        with tempfile.TemporaryDirectory(prefix="provision-") as folder:
-            # Other users can read a process's arguments, but not this folder.
-            variables_file, events_file = Path(folder, "variables.json"), Path(folder, "events")
-            variables_file.write_text(as_json(variables), encoding="utf-8")
-            options = [
-                *("-i", str(store.inventory)),  # ansible.cfg may name other hosts.
-                *("-e", f"@{variables_file}"),
-                *("--json", str(events_file)),
-                *(() if limit is None else ("--limit", _pattern(limit))),
-                *(("--check",) if check else ()),
-            ]
-            path = arguments.path("playbook", playbook)
-            try:
-                output = run_command(store, "play", *options, "--", path)
-            finally:
-                events = _read_events(events_file)
-                notices = tuple(_warning(event) for event in events if event["event"] == "Warned")
-                self._notices += notices
-        recap = [event["recap"] for event in events if "recap" in event][-1]
-        changed = {host: tally["changed"] for host, tally in recap.items() if tally["changed"]}
-        return PlayResult(changed=changed, output=output, notices=notices)
+        with commands.request_for(playbook, variables, limit) as basic:
+            # ansible.cfg may name other hosts.
+            request = replace(basic, sources=(str(store.inventory),), check=check)
+            return commands.run_playbook(
+                request, Invocation(self._name, root=self._root), self._notices
+            )
 
     def verify(self, *paths: str | os.PathLike[str], keyword: str | None = None) -> None:
         """Check the cluster, as `provision verify` does.
@@ -141,15 +111,16 @@ class Cluster:
         Raises:
             CommandFailed: a check failed, or none was selected.
         """
-        options = ("-k", arguments.text("keyword", keyword)) if keyword else ()
-        files = [arguments.path("a path", path) for path in paths]
-        store = self._open().store
-        with tempfile.TemporaryDirectory(prefix="provision-") as folder:
-            report = Path(folder, "report.json")
-            try:
-                run_command(store, "verify", *options, "--json", str(report), "--", *files)
-            finally:
-                self._notices += _read_notices(report)
+        request = VerifyRequest(
+            paths=tuple(arguments.path("a path", path) for path in paths),
+            keyword=arguments.text("keyword", keyword) if keyword else None,
+        )
+        invocation = Invocation(self._open().name, root=self._root)
+        finished = commands.call(verify, request, invocation)
+        verified = finished.result
+        self._notices += verified.notices if verified else ()
+        exit_code = verified.exit_code if verified else finished.exit_code
+        commands.require_success("verify", invocation, exit_code, finished.output)
 
     def connection(self, node: str | int) -> Connection:
         """Return Fabric's connection to a node or a plain machine, given its name or number.
@@ -214,53 +185,6 @@ class Cluster:
                 "has changed",
                 hint=f"call open_cluster({self._name!r}) if you mean the new cluster",
             )
-
-
-def as_json(variables: Mapping[str, Any] | None) -> str:
-    """Return variables as JSON, with paths as text. Raises UsageError for other objects."""
-    try:
-        mapping = dict(variables or {})
-    except TypeError, ValueError:
-        raise UsageError(
-            f"variables cannot be of type {type(variables).__name__}", hint="pass a dictionary"
-        ) from None
-    try:
-        return json.dumps(mapping, default=os.fspath, ensure_ascii=False)
-    except (TypeError, ValueError) as error:
-        raise UsageError(
-            f"the variables cannot be converted to JSON: {error}",
-            hint="use only text, paths, numbers, booleans, None, lists and dictionaries",
-        ) from None
-
-
-def _read_events(file: Path) -> list[dict[str, Any]]:
-    """Return the events of `play --json`. A run that failed may leave no file, or half a line."""
-    if not file.exists():
-        return []
-    *whole_lines, _ = file.read_bytes().split(b"\n")
-    return [json.loads(line) for line in whole_lines]
-
-
-def _warning(event: Mapping[str, Any]) -> Notice:
-    if not event["location"]:
-        return Notice.warning(event["message"])
-    return Notice.warning(f"{Location(**event['location'])}: {event['message']}")
-
-
-def _read_notices(report: Path) -> list[Notice]:
-    """Return the notices of `verify --json`. A run that failed may leave no whole report."""
-    try:
-        entries = json.loads(report.read_bytes())["notices"]
-    except FileNotFoundError, ValueError:
-        return []
-    return [Notice(Severity(entry["severity"]), entry["message"]) for entry in entries]
-
-
-def _pattern(limit: str) -> str:
-    # A list of hosts that turned out empty must not select all of them.
-    if not arguments.text("limit", limit).strip():
-        raise UsageError("the limit is empty", hint="name some hosts, or use None for all")
-    return limit
 
 
 def _connection(cluster: StoredCluster, node: str | int) -> Connection:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.api import arguments
-from provision.api.cluster import Cluster, as_json
+from provision.api.cluster import Cluster
 from provision.cluster.cluster import Cluster as StoredCluster
 from provision.cluster.commands.throwaway import declare, throwaway
 from provision.cluster.model.request import ClusterRequest
@@ -17,8 +17,8 @@ from provision.cluster.project.project_file import ProjectFile, read_project_fil
 from provision.cluster.project.workspace import workspace
 from provision.cluster.up import up
 from provision.errors import UsageError
+from provision.machines import discovery
 from provision.machines.driver import ClusterSpec
-from provision.machines.registry import get_driver
 from provision.machines.store import ClusterStore
 from provision.notices import kept_by
 from provision.report.command_output import CommandOutput
@@ -108,7 +108,7 @@ def throwaway_cluster(
 
 
 def _project(variables: Mapping[str, Any] | None) -> ProjectFile:
-    return ProjectFile(variables=json.loads(as_json(variables)))
+    return ProjectFile(variables=json.loads(arguments.as_json(variables)))
 
 
 def _reserve(name: str) -> ClusterStore:
@@ -130,11 +130,11 @@ def _reserve(name: str) -> ClusterStore:
 
 def _refuse_machines(store: ClusterStore) -> None:
     """Refuse the name of a cluster whose containers have outlived their state."""
-    driver = get_driver("docker", {})
+    driver = discovery.driver_without_files()
     spec = ClusterSpec(
         name=store.name, directory=store.directory, public_key="", private_key=store.private_key
     )
-    if not driver.check() and (machines := driver.machines(spec)):
+    if driver and (machines := driver.machines(spec)):
         raise UsageError(
             f"cluster '{store.name}' cannot be created, because these machines belong to a cluster "
             f"of that name: {', '.join(machine.name for machine in machines)}",

@@ -9,13 +9,10 @@ import gc
 import sys
 from collections.abc import Sequence
 
+from provision import GC_THRESHOLDS
 from provision.cli import quick_exit
 from provision.errors import EXIT_ABORTED
 lazy from provision.cli import app
-
-GC_THRESHOLDS = (500_000, 20, 20)
-"""Garbage collection would take 5 % of the time of a short run, but free little, because imports
-and playbooks stay in memory."""
 
 _ON_WINDOWS = (
     "error: provision does not run on Windows itself, because it needs a POSIX system\n"

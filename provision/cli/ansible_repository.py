@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from provision.cli.ansible_cfg import read_settings
 from provision.cluster.inventories.names import ROLE_GROUPS
 from provision.errors import DataError, UsageError
+from provision.invocation.ansible_cfg import read_settings
 from provision.located import load_yaml
 
 _EXTENSIONS = ("", ".ini", ".yml", ".yaml")

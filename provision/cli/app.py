@@ -13,16 +13,14 @@ lazy import traceback
 
 import click
 
-from provision import __version__, grouping, workflow_commands
-from provision.cli import GC_THRESHOLDS
-from provision.cli.context import COMMAND_LINE, Settings, common_options, settings
+from provision import GC_THRESHOLDS, __version__, workflow_commands
+from provision.cli.context import common_options
 from provision.cli.docker_group import join_docker_group
 from provision.cli.groups import LazyGroup, Table
 from provision.cli.help_sections import write_options
-from provision.cli.interrupts import deliver_reliably
-from provision.cluster.inventories import passwords
 from provision.errors import EXIT_ABORTED, ProvisionError, did_you_mean
-from provision.notices import kept_by
+from provision.interrupts import deliver_reliably
+from provision.invocation.invocation import Invocation
 from provision.terminal import clean
 from provision.transport import lazy_invoke
 
@@ -95,10 +93,6 @@ SHORTCUTS = {
 class RootGroup(LazyGroup):
     """List commands under headings, and expand shortcuts."""
 
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        ctx.meta[COMMAND_LINE] = list(args)
-        return super().parse_args(ctx, args)
-
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
@@ -142,8 +136,6 @@ def cli() -> None:
     provision verify            check that the cluster works
     provision play site.yml     run Ansible playbooks
     """
-    ctx = click.get_current_context()
-    ctx.with_resource(passwords.using(settings(ctx).passwords))
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
@@ -184,9 +176,9 @@ def _flush_output(code: int) -> int:
 
 def run(arguments: list[str]) -> int:
     """Run a command line, and return its exit code."""
-    options = Settings()
+    options = Invocation()
     try:
-        with kept_by(options.keep):
+        with options.running():
             result: Any = cli.main(
                 args=arguments, prog_name="provision", standalone_mode=False, obj=options
             )
@@ -207,11 +199,7 @@ def run(arguments: list[str]) -> int:
         _show_error(*_explain_usage_error(error))
         return error.exit_code
     except ProvisionError as error:
-        message = error.render(ansible_layout=options.ansible_errors)
-        if not options.verbosity:
-            message = grouping.condensed_error(message)
-        message = options.with_cluster(message)
-        _show_error(message, label="[ERROR]:" if options.ansible_errors else "error:")
+        _print_error(options.error_text(error))
         if _wants_traceback(arguments):
             _show_traceback(error)
         return error.exit_code
@@ -228,9 +216,12 @@ def run(arguments: list[str]) -> int:
         return 1
 
 
-def _show_error(message: str, hint: str | None = None, label: str = "error:") -> None:
-    text = message if hint is None else f"{message}\nhint: {hint}"
-    text = clean(f"{label} {text}")
+def _show_error(message: str, hint: str | None = None) -> None:
+    _print_error(f"error: {message}" if hint is None else f"error: {message}\nhint: {hint}")
+
+
+def _print_error(text: str) -> None:
+    text, label = clean(text), text.partition(" ")[0]
     if sys.stderr.isatty():
         text = wrap_lines(text, shutil.get_terminal_size().columns)
     click.echo(click.style(label, fg="red") + text.removeprefix(label), err=True)

@@ -2,14 +2,13 @@
 
 import click
 
-from provision.cli.context import common_options, settings
+from provision.cli.context import common_options, extra_vars_option, settings
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.html_report import html_option
 from provision.cli.operation import gated_with_own_check
 from provision.cli.output import steps
 from provision.cli.shape_options import AUTOLOCK_HELP
-from provision.cli.variables import cluster_extra_vars, extra_vars_option
-lazy from provision.cli.console import open_output
+from provision.commands.variables import cluster_extra_vars
 lazy from provision.cluster.commands.bootstrap.command import bootstrap
 
 _HEADINGS = {"Common options": ("--check", "--drain-managers", "--extra-vars", "--yes")}
@@ -77,11 +76,11 @@ def command(
     The command first tests the cluster's ports between the nodes. If a firewall blocks one, it
     shows how to open that port.
     """
-    project = settings(ctx).project
+    project = settings(ctx).project(declared)
     switches = {
         key: project.shape.get(key) if value is None else value for key, value in declared.items()
     }
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         bootstrap(
             settings(ctx).workspace,
             settings(ctx).cluster,

@@ -8,8 +8,7 @@ import click
 
 from provision import whole_file
 from provision.cli import data
-from provision.cli.console import open_output
-from provision.cli.context import common_options, settings
+from provision.cli.context import common_options, extra_vars_option, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import (
@@ -18,12 +17,12 @@ from provision.cli.operation import (
     open_cluster,
 )
 from provision.cli.output import steps, table
-from provision.cli.variables import cluster_extra_vars, extra_vars_option
-from provision.cli.vault_passwords import password_from
+from provision.commands.variables import cluster_extra_vars
 from provision.errors import DataError, Location, UsageError
+from provision.invocation.vault_passwords import password_from
 from provision.notices import Notice
 from provision.terminal import quantity
-lazy from provision.cli.shape_options import declared_servers, pairs
+lazy from provision.cli.shape_options import pairs
 lazy from provision.cluster.commands.sharing import ssh_keys
 lazy from provision.cluster.commands.sharing.access import AccessChange, grant, revoke
 lazy from provision.cluster.commands.sharing.exporting import export
@@ -31,6 +30,7 @@ lazy from provision.cluster.commands.sharing.importing import announce, import_c
 lazy from provision.cluster.commands.sharing.reclaim import reclaim
 lazy from provision.cluster.credentials.grants import Grants
 lazy from provision.cluster.servers import read_servers
+lazy from provision.commands.up import declared_servers
 lazy from provision.machines.store import ClusterStore
 
 _MAX_SIZE = 64 << 20
@@ -223,15 +223,15 @@ def reclaim_(
     one node at a time. Other workspaces, exports and grants lose their access. Settings that are
     not in provision.yaml return to their defaults.
     """
-    project = settings(ctx).project
+    project = settings(ctx).project({})
     settings(ctx).passwords.is_adopting = True
     variables = cluster_extra_vars(extra_vars)  # Logins to the servers use them, too.
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         cluster = reclaim(
             settings(ctx).workspace,
             settings(ctx).cluster,
             read_servers(
-                servers or declared_servers(project, None),
+                servers or declared_servers(project, None, settings(ctx)),
                 ClusterStore(settings(ctx).workspace, settings(ctx).cluster),
             ),
             consent=consent(yes=yes),
@@ -269,7 +269,7 @@ def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
     revokes. Run this command again to renew the certificate or to replace the SSH key.
     """
     keys = ssh_keys.read_public_keys(ssh_key) if ssh_key else ()
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         result = grant(
             settings(ctx).workspace,
             settings(ctx).cluster,
@@ -311,7 +311,7 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool) -> int:
     Consul's tokens, certificates and gossip key, and the swarm's unlock key are replaced too, so
     everybody else who has access needs a new export. Use --no-rotate if NAME never used the access.
     """
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         result = revoke(
             settings(ctx).workspace,
             settings(ctx).cluster,

@@ -1,181 +1,25 @@
 """Options that all commands accept, before or after the command's name."""
 
 import os
-import re
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
-from functools import cached_property
-from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import click
 
-from provision.cli.command_passwords import CommandPasswords
 from provision.cli.password_options import password_options
 from provision.errors import ProvisionError
-from provision.notices import Notice
-from provision.terminal import clean
-lazy from provision.cli.other_project import applicable_file, declared_workspace, refuse_loss
-lazy from provision.cluster.connections.machine_lookup import ClusterMachine, all_machines
-lazy from provision.cluster.project.project_file import ProjectFile, read_project_file
-lazy from provision.cluster.project.workspace import (
-    own_workspace,
-    selected_cluster,
-    workspace,
-    workspaces,
-)
+from provision.invocation.invocation import Invocation
+from provision.printing import use_colors
+lazy from provision.cluster.connections.machine_lookup import all_machines
+lazy from provision.cluster.project.workspace import workspaces
 lazy from provision.machines.store import ClusterStore
-
-if TYPE_CHECKING:
-    from provision.cli.isolation import Isolation
-    from provision.report.record import CommandRecord
-    from provision.runner.events import Subscriber
-
-DEFAULT_CLUSTER = "swarm"
-
-COMMAND_LINE = "provision.command_line"
-"""The key in ``Context.meta`` of all arguments of the program, as the user wrote them."""
-
-CLUSTER_COMMANDS = (
-    "snapshot|stop|start|"
-    "up|plan|bootstrap|verify|status|ssh|env|scp|consul|swarm|node|deploy|docker|monitoring|"
-    "machine|cluster|recover|drill|down|play|run|image|inventory|explain"
-)
-"""Commands that --cluster applies to."""
-
-_COMMAND = re.compile(rf"(?<![\w-])provision (?=(?:{CLUSTER_COMMANDS})\b)")
 
 _ENVIRONMENT = click.core.ParameterSource.ENVIRONMENT
 
 
-@dataclass(eq=False, repr=False)
-class Settings:
-    """The values of the common options.
-
-    Parameters:
-        named: the cluster from --cluster or $PROVISION_CLUSTER.
-        verbosity: the number of -v options.
-        color: whether to print colors. None uses them only on a terminal.
-        record: a record of the command for --html, or None without this option.
-        ansible_errors: show the error that ends the command as ansible-playbook does.
-        passwords: the passwords of servers and vaults.
-        subscribers: also get the events of `provision play`, if another command runs it.
-        pending_handlers: the file for such a run, whose inventory may be temporary.
-        isolation: the places for what such a run stores by host name.
-        check: only show the steps of a change.
-        yes, delete_volumes: these options, for a command that does not define them itself.
-    """
-
-    named: str | None = None
-    verbosity: int = 0
-    color: bool | None = None
-    record: CommandRecord | None = None
-    ansible_errors: bool = False
-    passwords: CommandPasswords = field(default_factory=CommandPasswords)
-    subscribers: Sequence[Subscriber] = ()
-    pending_handlers: Path | None = field(default=None, kw_only=True)
-    isolation: Isolation | None = field(default=None, kw_only=True)
-    check: bool = False
-    yes: bool = field(default=False, kw_only=True)
-    delete_volumes: bool = field(default=False, kw_only=True)
-    _warnings: set[str] = field(default_factory=set, init=False)
-    _notices: list[Notice] = field(default_factory=list, kw_only=True)  # Copies share the list.
-
-    @property
-    def cluster(self) -> str:
-        """Return the name of the cluster that commands use."""
-        return self.named or self.default
-
-    @cached_property
-    def workspace(self) -> Path:
-        """Return the folder with the cluster's state.
-
-        A cluster in another workspace is only used if it is selected by name. In a project with its
-        own ``.provision``, the name in provision.yaml is not enough for that.
-
-        Raises:
-            UsageError: the folder is not trusted.
-        """
-        if self.named is None and self.default == DEFAULT_CLUSTER:
-            return workspace()
-        if self.is_selected or own_workspace() is None:
-            return workspace(self.cluster)
-        return declared_workspace(self, self.cluster)
-
-    @cached_property
-    def project(self) -> ProjectFile:
-        """Return the current folder's provision.yaml, if it declares the selected cluster.
-
-        Raises:
-            DataError: the file is not valid.
-            UsageError: it would replace the settings of another project's cluster.
-        """
-        return applicable_file(self)
-
-    @cached_property
-    def file(self) -> ProjectFile:
-        """Return the current folder's provision.yaml, whichever cluster it declares."""
-        file = read_project_file(Path.cwd())
-        for warning in file.warnings:
-            # No report keeps these warnings, because they quote values that may be passwords.
-            click.echo(Notice.warning(clean(warning)), err=True)
-        return file
-
-    @property
-    def has_declared_machines(self) -> bool:
-        """Return whether provision.yaml declares the selected cluster, and with ``machines``."""
-        return (self.file.name or DEFAULT_CLUSTER) == self.cluster and bool(self.file.machines)
-
-    @cached_property
-    def default(self) -> str:
-        """Return the name of the cluster that commands use without --cluster."""
-        return self.file.name or selected_cluster() or DEFAULT_CLUSTER
-
-    @property
-    def is_selected(self) -> bool:
-        """Return whether --cluster, PROVISION_CLUSTER or `provision use` names the cluster."""
-        return self.named is not None or (self.file.name is None and bool(selected_cluster()))
-
-    def refuse_loss(self, machines: Sequence[ClusterMachine] | None = None) -> None:
-        """Refuse another project's cluster as the executor would, for commands that only plan."""
-        refuse_loss(self, machines)
-
-    def warn(self, text: str) -> None:
-        """Print a warning once. Shell completion prints none."""
-        if text not in self._warnings and click.get_current_context(silent=True):
-            self._warnings.add(text)
-            self.show_warning(text)
-
-    def show_warning(self, text: str) -> None:
-        """Print a warning, and keep it for the report. Any thread may call this."""
-        notice = Notice.warning(clean(text))
-        self.keep(notice)
-        click.secho(notice, fg="yellow", err=True)
-
-    def record_in(self, record: CommandRecord) -> None:
-        """Record the command for a report, beginning with the warnings that it has printed."""
-        self.record = record
-        record.notices += self._notices
-
-    def keep(self, notice: Notice) -> None:
-        """Keep a notice for the report, which may begin later."""
-        self._notices.append(notice)
-        if self.record:
-            self.record.notices.append(notice)
-
-    def with_cluster(self, text: str) -> str:
-        """Add --cluster to the ``provision`` commands in a text, if the user named a cluster."""
-        if self.named in (None, DEFAULT_CLUSTER):
-            return text
-        return _COMMAND.sub(f"provision --cluster {self.named} ", text)
-
-
-_latest = [Settings()]
-
-
-def settings(ctx: click.Context) -> Settings:
+def settings(ctx: click.Context) -> Invocation:
     """Return the values of the common options for this command line."""
-    return ctx.ensure_object(Settings)
+    return ctx.ensure_object(Invocation)
 
 
 def complete_clusters(ctx: click.Context, parameter: click.Parameter, start: str) -> list[str]:
@@ -189,6 +33,7 @@ def complete_nodes(ctx: click.Context, parameter: click.Parameter, start: str) -
 
     Without --cluster, this includes the nodes of all clusters.
     """
+    settings(ctx).is_quiet = True
     try:
         machines = all_machines(settings(ctx).workspace, settings(ctx).named)
     except ProvisionError:
@@ -204,10 +49,6 @@ def _set_cluster(ctx: click.Context, parameter: click.Parameter, value: str | No
         settings(ctx).named = value
 
 
-def _take_password(ctx: click.Context, option: str, value: Any) -> None:
-    settings(ctx).passwords.take(option, value)
-
-
 def _add_verbosity(ctx: click.Context, _: click.Parameter, value: int) -> None:
     settings(ctx).verbosity += value
 
@@ -217,17 +58,23 @@ def _disable_color(ctx: click.Context, _: click.Parameter, value: bool) -> None:
     if value or os.environ.get("NO_COLOR"):
         settings(ctx).color = False
         ctx.color = False
-    _latest[:] = [settings(ctx)]
+    use_colors(is_on=settings(ctx).color is not False)
 
 
-def color() -> bool | None:
-    """Return ``Settings.color``. Unlike click's context, this is available in every thread."""
-    return _latest[0].color
+def extra_vars_option[F: Callable[..., Any]](function: F) -> F:
+    """Add the repeatable -e option. ``parse_extra_vars`` reads it."""
+    return click.option(
+        "-e",
+        "--extra-vars",
+        multiple=True,
+        metavar="VARS",
+        help="Variables: key=value pairs, YAML or JSON, or @FILE. Repeatable.",
+    )(function)
 
 
 def common_options[F: Callable[..., Any]](function: F) -> F:
     """Add --cluster, -v, --no-color and the options for passwords."""
-    function = password_options(_take_password)(function)
+    function = password_options(function)
     for option in (
         click.option(
             "--no-color",

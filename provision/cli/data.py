@@ -8,14 +8,14 @@ from typing import Any
 
 import click
 
-from provision.cli.console import open_output
-from provision.cli.context import common_options, complete_nodes, settings
+from provision.cli.context import common_options, complete_nodes, extra_vars_option, settings
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.operation import consent, gated, open_operation, open_target
-from provision.cli.output import paragraph, steps, table
+from provision.cli.output import steps, table
 from provision.cli.repository import open_repository, password_option, repository_option
-from provision.cli.variables import cluster_extra_vars, extra_vars_option
+from provision.commands.variables import cluster_extra_vars
 from provision.errors import MachineError, UsageError
+from provision.printing import paragraph
 from provision.terminal import clean
 lazy from provision.access.homes import Homes, find_copies, has_home, listing
 lazy from provision.cluster.servers import read_servers
@@ -269,7 +269,7 @@ def restore(
         click.echo(f"restored {volume or f'the data of {service}'}")
         return
     options.passwords.is_adopting = bool(servers)
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         rebuilding.rebuild(
             options.workspace,
             options.cluster,

@@ -7,12 +7,12 @@ from typing import Any
 import click
 
 from provision.agent.spec import Param, Spec
-from provision.cli.context import common_options
+from provision.cli.context import common_options, settings
 from provision.cli.json_output import json_option, print_json
-from provision.cli.output import heading, table
+from provision.cli.output import table
 from provision.errors import UsageError, did_you_mean
 from provision.installed_ansible import ansible_command
-lazy from provision.cli.ansible_cfg import ansible_settings
+from provision.printing import heading
 lazy from provision.located import load_yaml
 lazy from provision.playbook.collections import DEFAULT_PATH, Collections, split_name
 lazy from provision.playbook.foreign import ForeignSpec
@@ -59,7 +59,9 @@ def command(module: str | None, as_json: bool = False) -> None:
 
 def _show_from_collection(name: str, *, as_json: bool) -> bool:
     """Show a collection, or its role and playbook of this name. Return whether any exists."""
-    installed = Collections(ansible_settings().get("collections_path", DEFAULT_PATH))
+    installed = Collections(
+        settings(click.get_current_context()).ansible.get("collections_path", DEFAULT_PATH)
+    )
     installed.add_playbook(Path.cwd())
     collection, short = split_name(name) if name.count(".") > 1 else (name, "")
     folder = installed.find(collection) if collection in installed.names() else None

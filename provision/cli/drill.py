@@ -8,15 +8,15 @@ lazy from collections.abc import Sequence
 
 import click
 
-from provision.cli.context import common_options, complete_nodes, settings
+from provision.cli.context import common_options, complete_nodes, extra_vars_option, settings
 from provision.cli.html_report import html_option
 from provision.cli.json_output import print_json
 from provision.cli.operation import gated
-from provision.cli.output import heading, table
+from provision.cli.output import table
 from provision.cli.repository import open_repository, password_option, repository_option
-from provision.cli.variables import cluster_extra_vars, extra_vars_option
+from provision.commands.variables import cluster_extra_vars
 from provision.errors import UsageError, did_you_mean
-lazy from provision.cli.console import open_output
+from provision.printing import heading
 lazy from provision.cluster.commands.drills.drill import Drill, Moment, Report
 lazy from provision.cluster.commands.drills.run import DRILLS, Observer, run_drills
 lazy from provision.cluster.nodes.data.last_backup import without
@@ -153,7 +153,11 @@ def _restore(
     options, place = settings(ctx), open_repository(ctx, repository, password_file)
     if not options.check:
         observer.on_begin(Drill(RESTORE, _RESTORE_SUMMARY, lambda run: None))
-    with open_output(ctx) if options.verbosity and not is_quiet else nullcontext() as output:
+    with (
+        settings(ctx).open_output()
+        if options.verbosity and not is_quiet
+        else nullcontext() as output
+    ):
         report = drill_restore(
             options.workspace,
             options.cluster,

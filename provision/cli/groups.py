@@ -57,7 +57,7 @@ def _docker_hint(ctx: click.Context, name: str) -> str | None:
 
 
 def _flag(*names: str, **options: Any) -> click.Option:
-    """Return a flag whose value goes to ``Settings`` instead of the command."""
+    """Return a flag whose value goes to ``Invocation`` instead of the command."""
 
     def remember(ctx: click.Context, option: click.Parameter, value: bool) -> None:
         setattr(settings(ctx), str(option.name), value)
@@ -81,7 +81,7 @@ _VALIDATORS = {"timeout": _check_seconds, "port": _require_port}
 
 
 @cache
-def _with_conventions(command: click.Command) -> click.Command:
+def with_conventions(command: click.Command) -> click.Command:
     """Add -C to --check and --yes to a ``gated`` command, and validate timeouts and ports."""
     options = {name: option for option in command.params for name in option.opts}
     if "--check" in options and "-C" not in options:
@@ -113,7 +113,7 @@ class CommandGroup(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         command = self._load(cmd_name) or self._load(SYNONYMS.get(cmd_name, ""))
-        return command and _with_conventions(command)
+        return command and with_conventions(command)
 
     def _load(self, name: str) -> click.Command | None:
         return self.commands.get(name)

@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from typing import Any
 
-from provision.cli.ansible_cfg import ansible_settings
 from provision.inventory import Host, Inventory
 from provision.inventory.model import merge_variables
 from provision.inventory.variable_files import EncryptedFiles
@@ -19,9 +18,9 @@ class VariableMask:
         has_hidden: whether it has replaced a value.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_on: bool) -> None:
         self.has_hidden = False
-        self._is_on = ansible_settings().hides_secrets
+        self._is_on = is_on
         self._is_from_vault = EncryptedFiles().contain
 
     def __call__(self, variables: Mapping[str, Any]) -> Mapping[str, Any]:

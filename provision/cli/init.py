@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from provision.cli.context import DEFAULT_CLUSTER, Settings, common_options, settings
+from provision.cli.context import common_options, settings
 from provision.cli.init_files import (
     FILES,
     Rehearsable,
@@ -20,7 +20,7 @@ from provision.cli.init_files import (
 )
 from provision.cli.output import steps
 from provision.errors import UsageError
-lazy from provision.cli.other_project import OtherProject
+from provision.invocation.invocation import DEFAULT_CLUSTER, Invocation
 lazy from provision.cluster.cluster import Cluster, NoSuchCluster
 lazy from provision.cluster.model.declaration import DeclaredNode
 lazy from provision.cluster.model.request import default_managers
@@ -28,8 +28,9 @@ lazy from provision.cluster.project.project_file import FILE, SCHEMA, stored_var
 lazy from provision.cluster.project.project_folders import is_declared, record
 lazy from provision.cluster.project.workspace import workspace
 lazy from provision.cluster.servers import destination
+lazy from provision.invocation.other_project import OtherProject
 lazy from provision.located import dump_data
-lazy from provision.machines.registry import effective_options
+lazy from provision.machines.registry import effective_options, is_implied
 lazy from provision.machines.releases import is_codename
 
 _DEFAULT_SETTINGS = {"nodes": 3, "cpus": 2, "memory": 2048}
@@ -182,7 +183,7 @@ def _server_text(node: DeclaredNode) -> str | None:
     return f"./{path.relative_to(Path.cwd())}" if path.is_relative_to(Path.cwd()) else str(path)
 
 
-def _settle_project(options: Settings, cluster: Cluster, *, join: bool, is_named: bool) -> None:
+def _settle_project(options: Invocation, cluster: Cluster, *, join: bool, is_named: bool) -> None:
     """Add the current folder to the projects of another project's cluster, or warn."""
     other = OtherProject.of(cluster.store)
     if other is None:
@@ -240,7 +241,7 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
         values["release" if image and is_codename(image) else "image"] = image
         values["subnet"] = declaration.subnet
     driver = cluster.driver.name
-    if driver not in ("docker", "static"):
+    if not is_implied(driver):
         values["driver"] = driver
     # Omit options that depend on this machine, such as the address of its Docker Engine.
     local_options = effective_options(driver, {})

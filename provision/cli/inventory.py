@@ -1,7 +1,4 @@
-"""provision inventory and provision explain: show hosts, and where their variables are set.
-
-This module also provides the default for the -i option of other commands.
-"""
+"""provision inventory and provision explain: show hosts, and where their variables are set."""
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
@@ -11,34 +8,29 @@ from typing import Any, NamedTuple
 
 import click
 
-from provision.cli.ansible_cfg import HIDE_SECRETS, ansible_settings
-from provision.cli.cluster_inventory import (
+from provision.cli.context import common_options, extra_vars_option, settings
+from provision.cli.json_output import json_option, print_json
+from provision.cli.password_options import vault_options
+from provision.commands.cluster_inventory import (
     WholeInventory,
-    has_inventory_machines,
-    is_drift_job,
+    configured_inventory,
+    default_sources,
     job_sources,
-    load_completed,
     rehearsed_inventory,
 )
-from provision.cli.context import Settings, common_options, settings
-from provision.cli.json_output import json_option, print_json
-from provision.cli.rehearsal_vault import playbook_vault, use_for_rehearsal
-from provision.cli.variables import extra_vars_option, parse_extra_vars
-from provision.cli.vault_passwords import vault_options
-from provision.cluster.inventories import passwords
+from provision.commands.variables import parse_extra_vars
+from provision.commands.vaults import playbook_vault, use_for_rehearsal
 from provision.errors import UsageError, did_you_mean
+from provision.invocation.ansible_cfg import HIDE_SECRETS
 from provision.terminal import clean
 lazy from provision.cli.hidden_secrets import VariableMask
-lazy from provision.cli.playbook_reader import PlaybookReader
-lazy from provision.cluster.cluster import Cluster, no_such_cluster
-lazy from provision.inventory import Host, Inventory, load_inventory
+lazy from provision.commands.playbook_reader import PlaybookReader
+lazy from provision.inventory import Host, Inventory
 lazy from provision.inventory.export import as_graph, as_list
 lazy from provision.inventory.model import merge_variables
 lazy from provision.inventory.variable_files import load_variables
 lazy from provision.inventory.vault import Vault
 lazy from provision.located import VaultText, location_of
-lazy from provision.machines.places import PLATFORMS_FILE
-lazy from provision.machines.store import ClusterStore
 lazy from provision.playbook.model import Play
 lazy from provision.templating import is_template
 lazy from provision.whole_file import replacing
@@ -55,47 +47,6 @@ sources_option = click.option(
     metavar="SOURCE",
     help="File, folder, script, or 'host1,host2,'. [default: the cluster's]",
 )
-
-
-def default_sources(options: Settings) -> list[str]:
-    """Return the inventory for commands without -i.
-
-    With --cluster, this is the cluster's inventory. Otherwise the inventory in ansible.cfg has
-    priority, except over a rehearsal, whose real hosts it may name. Without a cluster, the list is
-    empty, and only localhost is available.
-
-    Raises:
-        UsageError: the cluster named by --cluster does not exist.
-    """
-    if not options.named:
-        configured_sources = ansible_settings().get("inventory")
-        if configured_sources and not _has_priority(options, configured_sources):
-            return list(configured_sources)
-        if options.cluster not in ClusterStore.names(options.workspace):
-            error = no_such_cluster(ClusterStore(options.workspace, options.cluster))
-            click.echo(f"[WARNING]: {error}, so only localhost is available", err=True)
-            click.echo(f"hint: {error.hint}, or use -i to select an inventory", err=True)
-            return []
-    store = ClusterStore(options.workspace, options.cluster)
-    platforms = [*map(str, store.directory.glob(PLATFORMS_FILE))]
-    if platforms and not store.state_file.exists():
-        return platforms
-    cluster = Cluster.open_for_playbooks(options.workspace, options.cluster)
-    return [str(cluster.store.inventory), *platforms]
-
-
-def _has_priority(options: Settings, configured: Sequence[str]) -> bool:
-    """Return whether the cluster's inventory replaces the one in ansible.cfg."""
-    return has_inventory_machines(options) or is_drift_job(options, configured)
-
-
-def configured_inventory(
-    sources: Sequence[str], vault: Vault | None = None, whole: WholeInventory | None = None
-) -> Inventory:
-    """Read an inventory with the settings in ansible.cfg. Raises InventoryError."""
-    vault = vault or passwords.current().for_vault(str(Path.cwd()))
-    load = partial(load_inventory, vault=vault, **ansible_settings().for_inventory)
-    return load_completed(sources, load, whole)
 
 
 @click.command("inventory")
@@ -139,11 +90,11 @@ def inventory(
     selected_sources = list(sources) or default_sources(settings(ctx))
     if rehearsed := rehearsed_inventory(settings(ctx), sources):
         use_for_rehearsal(settings(ctx), rehearsed)
-    loaded_inventory = configured_inventory(selected_sources, whole=whole)
+    loaded_inventory = configured_inventory(settings(ctx), selected_sources, whole=whole)
     loaded_inventory.load_adjacent(playbook_dir or Path.cwd())
-    if not ansible_settings().get("inject_fact_vars", True):  # Ansible then always defines it.
+    if not settings(ctx).ansible.get("inject_fact_vars", True):  # Ansible then always defines it.
         loaded_inventory.groups["all"].vars.setdefault("ansible_local", {})
-    mask = VariableMask()
+    mask = VariableMask(is_on=settings(ctx).ansible.hides_secrets)
     variables_of = loaded_inventory.variables if output else partial(mask.of_host, loaded_inventory)
     if name is not None:
         text = _as_json(variables_of(_host(loaded_inventory, name)))
@@ -212,13 +163,18 @@ def explain(
     vault = playbook_vault(settings(ctx), sources, vault_files, vault_ids, ask_vault_pass)
     whole = WholeInventory(as_written=True, job_sources=job_sources(settings(ctx), sources))
     selected_sources = list(sources) or default_sources(settings(ctx))
-    loaded_inventory = configured_inventory(selected_sources, vault, whole)
+    loaded_inventory = configured_inventory(settings(ctx), selected_sources, vault, whole)
     selected_host = _host(loaded_inventory, host)
     overrides = parse_extra_vars(extra_vars, vault)
     plays: list[Play] = []
     if playbook is not None:
-        plays = _plays(playbook, vault, {**overrides, "groups": loaded_inventory.groups_map()})
-        plays = [play for play in plays if selected_host in loaded_inventory.match(play.hosts)]
+        variables = {**overrides, "groups": loaded_inventory.groups_map()}
+        reader = PlaybookReader([playbook], vault, settings(ctx).ansible, variables)
+        plays = [
+            play
+            for play in reader.playbooks()[0].plays
+            if selected_host in loaded_inventory.match(play.hosts)
+        ]
         loaded_inventory.load_adjacent((plays[0].file if plays else playbook).absolute().parent)
     else:
         loaded_inventory.load_adjacent(Path.cwd())
@@ -234,7 +190,7 @@ def explain(
             hint=did_you_mean(variable, names)
             or (None if playbook else "use -p FILE to include the plays and roles of a playbook"),
         )
-    mask = VariableMask()
+    mask = VariableMask(is_on=settings(ctx).ansible.hides_secrets)
     shown = [
         _Definition(label, _location(layer, variable), mask(layer)[variable])
         for label, layer in definitions
@@ -289,11 +245,6 @@ def _merged_value(definitions: Sequence[_Definition]) -> Any:
     for definition in definitions:
         merged = merge_variables(merged, {"value": definition.value})
     return merged["value"]
-
-
-def _plays(playbook: Path, vault: Vault | None, variables: Mapping[str, Any]) -> list[Play]:
-    reader = PlaybookReader([playbook], vault, ansible_settings(), variables)
-    return list(reader.playbooks()[0].plays)
 
 
 def _role_defaults(play: Play) -> Iterator[Level]:

@@ -8,7 +8,8 @@ import click
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import gated, open_cluster, open_target
-from provision.cli.output import heading, steps, table
+from provision.cli.output import steps, table
+from provision.printing import heading
 from provision.terminal import clean
 lazy from provision.cluster.commands.monitoring import (
     install_prometheus,

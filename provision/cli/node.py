@@ -17,7 +17,6 @@ from provision.cli.operation import (
 )
 from provision.cli.output import table
 from provision.errors import UsageError
-lazy from provision.cli.console import open_output
 lazy from provision.cluster.commands import node as commands
 lazy from provision.cluster.commands.node import set_availability
 lazy from provision.cluster.commands.replace import replace as replace_node
@@ -258,7 +257,7 @@ def replace(
 
     If this command is interrupted, run it again to continue.
     """
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         replace_node(
             settings(ctx).workspace,
             settings(ctx).cluster,

@@ -1,22 +1,21 @@
 """provision node upgrade: update the operating system of nodes."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 import click
 
-from provision.cli.context import Settings, common_options, complete_nodes, settings
+from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.operation import consent, delete_volumes_option, gated, open_target
-from provision.errors import UsageError
-lazy from provision.cli import play
-lazy from provision.cli.ansible_cfg import ansible_settings
-lazy from provision.cli.playbook_reader import PlaybookReader
-lazy from provision.cli.rehearsal_vault import playbook_vault
-lazy from provision.cli.testing.runners import invoke
+from provision.errors import EXIT_ABORTED, UsageError
+from provision.invocation.invocation import Invocation
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.commands.node import OwnPlaybook, upgrade
+lazy from provision.commands.play import play
+lazy from provision.commands.play_request import PlayRequest
+lazy from provision.commands.playbook_reader import PlaybookReader
+lazy from provision.commands.vaults import playbook_vault
 
 
 @click.command("upgrade")
@@ -64,10 +63,10 @@ def command(
         click.echo("the nodes are up to date")
 
 
-def _hosts(common: Settings, file: Path, cluster: Cluster, names: Sequence[str]) -> list[str]:
+def _hosts(common: Invocation, file: Path, cluster: Cluster, names: Sequence[str]) -> list[str]:
     """Check a playbook, and return the named nodes, or else all for which it has a play."""
     vault = common.passwords.vault = playbook_vault(common, ())
-    reader = PlaybookReader([file], vault, ansible_settings(), {})
+    reader = PlaybookReader([file], vault, common.ansible, {})
     inventory = reader.inventory([str(cluster.store.inventory)])
     patterns = ["all" if "{" in str(p.hosts) else p.hosts for p in reader.playbooks()[0].plays]
     hosts = {host.name for pattern in patterns for host in inventory.match(pattern)}
@@ -80,9 +79,9 @@ def _hosts(common: Settings, file: Path, cluster: Cluster, names: Sequence[str])
     return selected
 
 
-def _play(common: Settings, file: Path, cluster: Cluster, name: str) -> int:
-
-    copy = replace(common)
-    copy.workspace = common.workspace
-    arguments = ["-i", str(cluster.store.inventory), "--limit", name, "--", str(file)]
-    return invoke(copy, play.command, arguments)
+def _play(common: Invocation, file: Path, cluster: Cluster, name: str) -> int:
+    request = PlayRequest(playbooks=(file,), sources=(str(cluster.store.inventory),), limit=name)
+    exit_code = play(request, common).exit_code
+    if exit_code == EXIT_ABORTED:
+        raise KeyboardInterrupt
+    return exit_code

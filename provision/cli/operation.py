@@ -10,7 +10,6 @@ import click
 
 from provision.cli.context import settings
 from provision.errors import UsageError
-lazy from provision.cli.console import open_output
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.commands.change import Target
 lazy from provision.cluster.executor.caller import Caller, DryRunFinished, calling
@@ -70,7 +69,7 @@ def _with_caller(function: Callable[..., Any], *, reports_dry_run: bool) -> Call
 @contextmanager
 def open_target(ctx: click.Context) -> Iterator[Target]:
     """Yield the selected cluster for a command that changes it, and show that one's progress."""
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         yield Target(settings(ctx).workspace, settings(ctx).cluster, output)
 
 
@@ -96,7 +95,7 @@ def open_operation[OperationType: Operation](
         complete, exclusive: the same as for ``Operation.open``.
     """
     with (
-        open_output(ctx) as output,
+        settings(ctx).open_output() as output,
         kind.open(
             settings(ctx).workspace,
             settings(ctx).cluster,
@@ -111,12 +110,15 @@ def open_operation[OperationType: Operation](
 
 def consent(*, yes: bool, delete_volumes: bool = False, option: str = "--yes") -> Consent:
     """Return the user's consent from the options. It asks for the rest on a terminal."""
-    asks = bool(sys.stdin and sys.stdin.isatty())
     if ctx := click.get_current_context(silent=True):
         delete_volumes = delete_volumes or settings(ctx).delete_volumes
         yes = yes or settings(ctx).yes
-    prompt = partial(confirm, yes=False) if asks else None
-    return Consent(yes, delete_volumes, click.echo, prompt, option)
+    return Consent(yes, delete_volumes, click.echo, terminal_prompt(), option)
+
+
+def terminal_prompt() -> Callable[[str], None] | None:
+    """Return the function that asks for confirmation, or None without a terminal."""
+    return partial(confirm, yes=False) if sys.stdin and sys.stdin.isatty() else None
 
 
 def confirm(question: str, *, yes: bool, option: str = "--yes") -> None:

@@ -5,9 +5,9 @@ from collections.abc import Collection, Sequence
 
 import click
 
-from provision import grouping
-from provision.cli import layout
-from provision.cli.context import color, settings
+from provision import grouping, layout
+from provision.cli.context import settings
+from provision.printing import echo, paragraph
 from provision.terminal import clean
 
 LONG_TABLE = 10
@@ -24,31 +24,7 @@ def progress(machine: str, line: str) -> None:
     """
     with _lock:
         prefix = click.style(f"{clean(machine)}: ", fg="cyan") if machine else ""
-        click.echo(f"{prefix}{clean(line)}", color=color())
-
-
-def heading(text: str) -> None:
-    """Print a bold line."""
-    paragraph(click.style(text, bold=True))
-
-
-def paragraph(text: str, indent: int = 2) -> None:
-    """Print text, which a terminal shows wrapped at spaces and with a hanging indent."""
-    click.echo(fitted(text, indent))
-
-
-def fitted(text: str, indent: int = 2) -> str:
-    """Return text wrapped for the terminal, or unchanged if the output goes elsewhere.
-
-    Indented lines after the first stay whole, because they are commands to copy or lines of a log.
-    """
-    if (width := layout.terminal_width()) is None:
-        return text
-    lines: list[str] = []
-    for line in text.split("\n"):
-        is_verbatim = lines and line.startswith(" ")
-        lines += [line] if is_verbatim else layout.wrap(line, width, " " * indent)
-    return "\n".join(lines)
+        echo(f"{prefix}{clean(line)}")
 
 
 def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
@@ -100,17 +76,4 @@ def _table_blocks(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> l
 
 def steps(commands: Sequence[tuple[str, str]]) -> None:
     """Print suggested next commands with their purpose. Add --cluster if the user passed it."""
-    options = settings(click.get_current_context())
-    commands = [(options.with_cluster(command), purpose) for command, purpose in commands]
-    width = max(len(command) for command, _ in commands)
-    columns = layout.terminal_width()
-    is_wide = any(width + len(purpose) + 5 > min(columns or 80, 80) for _, purpose in commands)
-    click.echo()
-    heading("next:")
-    for command, purpose in commands:
-        if is_wide:
-            shown = layout.wrap_command(command, columns - 2, "    ") if columns else command
-            click.echo(f"  {click.style(shown, fg='green')}")
-            paragraph(f"      {purpose}", 6)
-        else:
-            click.echo(f"  {click.style(command.ljust(width), fg='green')}   {purpose}")
+    settings(click.get_current_context()).suggest(commands)

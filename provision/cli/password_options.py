@@ -6,6 +6,8 @@ from typing import Any, cast
 
 import click
 
+from provision.invocation.invocation import Invocation
+
 _LISTED_IN = ("up", "plan", "bootstrap", "verify", "status", "down", "run")
 """The commands whose help lists the options. All other commands accept them, too."""
 
@@ -56,48 +58,41 @@ def is_password_option(option: click.Parameter) -> bool:
     return isinstance(option, _Option)
 
 
-def password_options[F: Callable[..., Any]](
-    take: Callable[[click.Context, str, Any], None],
-) -> Callable[[F], F]:
-    """Return a decorator that adds the options.
-
-    Parameters:
-        take: gets the name and the value of each option when the command begins, so that a
-            mistake in the command line is reported before any prompt.
-    """
+def password_options[F: Callable[..., Any]](function: F) -> F:
+    """Add the options. A command reads them as it begins, so that mistakes precede any prompt."""
 
     def remember(ctx: click.Context, parameter: click.Parameter, value: Any) -> None:
         if value:
             ctx.meta.setdefault(__name__, {})[parameter.name] = value
 
-    def add(function: F) -> F:
-        @wraps(function)
-        def command(*args: Any, **options: Any) -> Any:
-            if ctx := click.get_current_context(silent=True):
-                take_passwords(ctx, take)
-            return function(*args, **options)
+    @wraps(function)
+    def command(*args: Any, **options: Any) -> Any:
+        if ctx := click.get_current_context(silent=True):
+            take_passwords(ctx)
+        return function(*args, **options)
 
-        for name, (spellings, metavar, text) in reversed(_OPTIONS.items()):
-            click.option(
-                *spellings,
-                name,
-                cls=_Option,
-                is_flag=metavar is None,
-                multiple=name in ("vault_files", "vault_ids"),
-                metavar=metavar,
-                expose_value=False,
-                callback=remember,
-                help=text,
-            )(command)
-        return cast(F, command)
-
-    return add
+    for name, (spellings, metavar, text) in reversed(_OPTIONS.items()):
+        click.option(
+            *spellings,
+            name,
+            cls=_Option,
+            is_flag=metavar is None,
+            multiple=name in ("vault_files", "vault_ids"),
+            metavar=metavar,
+            expose_value=False,
+            callback=remember,
+            help=text,
+        )(command)
+    return cast(F, command)
 
 
-def take_passwords(ctx: click.Context, take: Callable[[click.Context, str, Any], None]) -> None:
+def take_passwords(ctx: click.Context) -> None:
     """Pass on the options that have been parsed since the last call."""
+    invocation = ctx.ensure_object(Invocation)
+    # --yes trusts unknown host keys in advance.
+    invocation.passwords.for_unknown_keys = bool(ctx.params.get("yes") or invocation.yes)
     for option, value in ctx.meta.pop(__name__, {}).items():
-        take(ctx, option, value)
+        invocation.passwords.take(option, value)
 
 
 def without_duplicates[F: Callable[..., Any]](function: F) -> F:
@@ -106,3 +101,33 @@ def without_duplicates[F: Callable[..., Any]](function: F) -> F:
     own = {parameter.name for parameter in parameters if not isinstance(parameter, _Option)}
     parameters[:] = [p for p in parameters if not (isinstance(p, _Option) and p.name in own)]
     return function
+
+
+def vault_options[F: Callable[..., Any]](function: F) -> F:
+    """Add the vault password options to a command."""
+    for option in (
+        click.option(
+            "-J",
+            "--ask-vault-pass",
+            "--ask-vault-password",
+            is_flag=True,
+            help="Ask for the vault password.",
+        ),
+        click.option(
+            "--vault-id",
+            "vault_ids",
+            multiple=True,
+            metavar="ID@SOURCE",
+            help="Vault password with an ID, from a file, a script, or 'prompt'. Repeatable.",
+        ),
+        click.option(
+            "--vault-password-file",
+            "--vault-pass-file",
+            "vault_files",
+            multiple=True,
+            metavar="FILE",
+            help="File with the vault password, or a script that prints it.",
+        ),
+    ):
+        function = option(function)
+    return without_duplicates(function)

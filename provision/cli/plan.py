@@ -6,24 +6,22 @@ from typing import Any
 
 import click
 
-from provision.cli.context import common_options, settings
+from provision.cli.context import common_options, extra_vars_option, settings
 from provision.cli.operation import delete_volumes_option
-from provision.cli.output import heading, node_table, paragraph, steps
-from provision.cli.shape_options import pairs, request_from, shape_options, up_command
-from provision.cli.variables import cluster_extra_vars, extra_vars_option
+from provision.cli.output import node_table, steps
+from provision.cli.shape_options import require_pairs, shape_options, up_command
 from provision.cluster.model.changes import Kind, Verb
 from provision.errors import ProvisionError, UsageError
 from provision.notices import Notice, as_notice
+from provision.printing import heading, paragraph
 from provision.terminal import clean, quantity
-lazy from provision.cli.machine_source import applicable_project
-lazy from provision.cli.rehearsal_vault import use_for_up
 lazy from provision.cluster.commands.plan import plan
 lazy from provision.cluster.commands.up.changes import UpPlan
 lazy from provision.cluster.commands.up.differences import removal_of
 lazy from provision.cluster.model.changes import RESTART_NOTE
 lazy from provision.cluster.model.declaration import Declaration
-lazy from provision.cluster.model.request import ClusterRequest
-lazy from provision.machines.store import ClusterStore
+lazy from provision.commands.up import up_request
+lazy from provision.commands.up_options import UpOptions
 lazy from provision.verify.checks.formation import forming_step
 
 _OPTIONS = (
@@ -36,6 +34,7 @@ _OPTIONS = (
         "driver_options",
         multiple=True,
         metavar="NAME=VALUE",
+        callback=require_pairs,
         help="Set an option of the driver. Repeatable.",
     ),
     click.option("--no-install", is_flag=True, help="Create machines without Docker and Consul."),
@@ -60,26 +59,6 @@ def up_options[F: Callable[..., Any]](function: F) -> F:
     for option in reversed(_OPTIONS):
         function = option(function)
     return function
-
-
-def up_arguments(
-    ctx: click.Context, options: Mapping[str, Any]
-) -> tuple[ClusterRequest, dict[str, Any]]:
-    """Return the request and the keyword arguments that the functions ``up`` and ``plan`` share."""
-    project, shape = applicable_project(settings(ctx), options), dict(options)
-    is_named_by_file = project.exists and bool(settings(ctx).file.sources)
-    settings(ctx).passwords.is_adopting = bool(shape["servers"]) or is_named_by_file
-    use_for_up(settings(ctx), options, project.machines)
-    driver_options = pairs(shape.pop("driver_options"), "--driver-option")
-    arguments = {
-        "driver": shape.pop("driver") or project.driver,
-        "driver_options": {**project.driver_options, **driver_options},
-        "install": not shape.pop("no_install"),
-        "variables": cluster_extra_vars(shape.pop("extra_vars")),
-        "project": project,
-    }
-    store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
-    return request_from(shape, project, store), arguments
 
 
 @click.command("plan")
@@ -111,8 +90,8 @@ def command(
       provision plan --nodes 5  # show what growing to five nodes does
     """
     name = settings(ctx).cluster
-    request, arguments = up_arguments(ctx, options)
-    result = plan(settings(ctx).workspace, name, request, **arguments, progress=_show_waits)
+    request = up_request(UpOptions(**options), settings(ctx))
+    result = plan(settings(ctx).workspace, name, request, _show_waits)
     if result.reduces:
         settings(ctx).refuse_loss()
     if as_json:

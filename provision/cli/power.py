@@ -9,7 +9,6 @@ from provision.cli.operation import (
     gated,
 )
 from provision.cli.output import steps
-lazy from provision.cli.console import open_output
 lazy from provision.cluster.commands import power
 
 
@@ -28,7 +27,7 @@ def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
     A cluster with existing servers is refused, because provision cannot switch them on again.
     """
     name = settings(ctx).cluster
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         machines = power.stop(
             settings(ctx).workspace,
             name,
@@ -59,7 +58,7 @@ def start(ctx: click.Context, /, timeout: int) -> None:
     bootstrap` has not formed yet. Existing servers must be switched on already.
     """
     name = settings(ctx).cluster
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         result = power.start(settings(ctx).workspace, name, output=output, timeout=timeout)
     if result.next_step:
         click.echo(f"cluster {name} is running, but is not complete yet")

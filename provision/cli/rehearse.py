@@ -1,16 +1,18 @@
 """provision rehearse: run a playbook on machines that take the places of an inventory's servers."""
 
-import os
+from dataclasses import replace
 from typing import Any
 
 import click
 
-from provision.cli.context import common_options
-from provision.cli.testing.options import test_options
+from provision.cli.context import common_options, settings
+from provision.cli.trial_options import read_options, trial_options
 from provision.errors import UsageError
-lazy from provision.cli.testing.front_end import run_test
-lazy from provision.cli.testing.rehearsal_inputs import require_playbook
-lazy from provision.cli.testing.since import RECORDING, measure, record
+lazy from provision.rehearsal.request import RehearsalRequest
+lazy from provision.rehearsal.since import SinceRequest, measure
+lazy from provision.rehearsal.stages import rehearse
+
+_EXIT_CHANGED = 3
 
 
 @click.command("rehearse", context_settings={"ignore_unknown_options": True})
@@ -38,7 +40,7 @@ lazy from provision.cli.testing.since import RECORDING, measure, record
     "--no-leftovers", is_flag=True, help="With --since, do not compare with new machines."
 )
 @click.option("--exit-on-change", is_flag=True, help="Exit with code 3 if something changes.")
-@test_options
+@trial_options
 @common_options
 @click.pass_context
 def command(
@@ -75,19 +77,13 @@ def command(
       provision rehearse site.yml -i production --limit web
       provision rehearse site.yml --on try    # keep them as cluster "try"
     """
-    require_playbook(options["arguments"])
-    options |= {"releases": (release,) if release else (), "rehearsed": inventories}
-    if since is None:
-        if no_leftovers:
-            raise UsageError("--no-leftovers needs --since", hint="add `--since main`, or omit it")
-        if exit_on_change:  # Without --since, it is an option of `provision play`.
-            options["arguments"] = (*options["arguments"], "--exit-on-change")
-        run_test(ctx, **options)
+    if since is None and no_leftovers:
+        raise UsageError("--no-leftovers needs --since", hint="add `--since main`, or omit it")
+    given = read_options(ctx, releases=[release] if release else [], **options)
+    request = RehearsalRequest(given, inventories)
+    if since is None:  # --exit-on-change is then an option of `provision play`.
+        play = replace(given.play, exit_on_change=exit_on_change)
+        rehearse(request.changing(play=play), settings(ctx))
         return 0
-
-    if RECORDING in os.environ:
-        record(ctx, options)
-        return 0
-    return measure(
-        ctx, since, options, has_leftovers=not no_leftovers, exit_on_change=exit_on_change
-    )
+    _, report = measure(SinceRequest(request, since, not no_leftovers), settings(ctx))
+    return _EXIT_CHANGED if exit_on_change and report.sections else 0

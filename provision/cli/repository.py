@@ -8,8 +8,8 @@ from pathlib import Path
 import click
 
 from provision.cli.context import settings
-from provision.cli.vault_passwords import password_from
 from provision.errors import DataError, UsageError
+from provision.invocation.vault_passwords import password_from
 lazy from provision.data.restic import Repository, location
 lazy from provision.inventory.vault import DEFAULT_ID, Vault, is_encrypted
 lazy from provision.machines.store import ClusterStore

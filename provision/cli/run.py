@@ -8,22 +8,24 @@ from typing import Any
 
 import click
 
-from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings
-from provision.cli.cluster_inventory import (
+from provision.cli.context import common_options, complete_nodes, extra_vars_option, settings
+from provision.cli.inventory import sources_option
+from provision.commands.cluster_inventory import (
     WholeInventory,
+    configured_inventory,
+    default_sources,
     guarded,
     job_sources,
     refuse_real_hosts,
     rehearsals_files,
     report_other_hosts,
 )
-from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.inventory import configured_inventory, default_sources, sources_option
-from provision.cli.isolation import password_store
-from provision.cli.rehearsal_vault import playbook_vault
-from provision.cli.variables import extra_vars_option, parse_extra_vars
+from provision.commands.isolation import password_store
+from provision.commands.variables import parse_extra_vars
+from provision.commands.vaults import playbook_vault
 from provision.errors import PlaybookError, UsageError
-lazy from provision.cli.playbook_reader import configured_catalog
+from provision.invocation.ansible_cfg import AnsibleSettings
+lazy from provision.commands.playbook_reader import configured_catalog
 lazy from provision.located import parse_yaml
 lazy from provision.playbook import load_playbook
 lazy from provision.playbook.model import Playbook
@@ -90,15 +92,15 @@ def command(
             "the command to run must follow -a" if words else "the command to run is missing",
             hint=f"write `{example}`",
         )
-    configured = ansible_settings()
     common = settings(ctx)
+    configured = common.ansible
     given = common.passwords
     vault = playbook_vault(common, sources)
     variables = parse_extra_vars(extra_vars, vault)
     selected_sources = list(sources) or default_sources(common)
     of_job = job_sources(common, sources)
     whole = WholeInventory(as_written=bool(of_job), job_sources=of_job)
-    inventory = configured_inventory(selected_sources, vault, whole)
+    inventory = configured_inventory(common, selected_sources, vault, whole)
     refuse_real_hosts(common, inventory)
     if not inventory.match(pattern):
         # Without an inventory, there was already a warning with a hint.

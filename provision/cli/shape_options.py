@@ -2,19 +2,12 @@
 
 import shlex
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 import click
 
 from provision.cluster.model import sizes
 from provision.errors import UsageError
-lazy from provision.cli.ansible_cfg import ansible_settings
-lazy from provision.cluster.model.request import ClusterRequest
-lazy from provision.cluster.project.project_file import ProjectFile
-lazy from provision.cluster.servers import read_servers
-lazy from provision.cluster.servers.arguments import refuse_lost_inventories
-lazy from provision.machines.store import ClusterStore
 
 
 class _Size(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
@@ -45,6 +38,22 @@ AUTOLOCK_HELP = (
     "recover from a lost quorum. A backup that you take with autolock on cannot restore the "
     "swarm's services. [default: unchanged]"
 )
+
+
+def pairs(texts: Sequence[str], option: str) -> dict[str, str]:
+    """Return an option's NAME=VALUE arguments as a mapping."""
+    for text in texts:
+        if "=" not in text:
+            raise click.BadParameter(f"{text!r} is not in the form NAME=VALUE", param_hint=option)
+    return dict(text.split("=", 1) for text in texts)
+
+
+def require_pairs(
+    ctx: click.Context, option: click.Parameter, texts: Sequence[str]
+) -> Sequence[str]:
+    pairs(texts, option.opts[0])
+    return texts
+
 
 _OPTIONS = (
     click.argument("servers", nargs=-1, metavar="[SERVER]..."),
@@ -97,6 +106,7 @@ _OPTIONS = (
         "node_releases",
         multiple=True,
         metavar="NODE=NAME",
+        callback=require_pairs,
         help="Debian or Ubuntu release of one node. Repeatable.",
     ),
     click.option("--image", metavar="IMAGE", help=f"{IMAGE_HELP} [default: see --release]"),
@@ -125,7 +135,7 @@ _OPTIONS = (
 
 
 def shape_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the options that describe a cluster. ``request_from`` reads them."""
+    """Add the options that describe a cluster."""
     for option in reversed(_OPTIONS):
         function = option(function)
     return function
@@ -145,41 +155,3 @@ def up_command(options: Mapping[str, Any]) -> str:
             name = [] if isinstance(parameter, click.Argument) else [parameter.opts[0]]
             command += [*name, f"{item:g}" if isinstance(item, float) else str(item)]
     return shlex.join(command)
-
-
-def request_from(
-    options: Mapping[str, Any], project: ProjectFile, store: ClusterStore | None = None
-) -> ClusterRequest:
-    """Return the request that the options make. Missing values come from provision.yaml."""
-    values = {**project.shape, **{key: v for key, v in options.items() if v is not None}}
-    servers = values.pop("servers", ())
-    if not servers and not project.machines:
-        servers = declared_servers(project, store)
-    values["node_releases"] = pairs(values.get("node_releases", ()), "--node-release")
-    creates, rehearses = values.pop("create", None), values.pop("rehearse", None)
-    if creates or rehearses:
-        values["is_rehearsal"] = bool(rehearses)
-    if rehearses:  # `provision rehearse` gives the folder of its playbook.
-        values.setdefault("playbook_folder", str(Path.cwd()))
-    if project.machines:
-        return ClusterRequest(**values, machines=project.machines)
-    return ClusterRequest(**values, named=read_servers(servers, store) if servers else ())
-
-
-def declared_servers(project: ProjectFile, store: ClusterStore | None) -> tuple[str, ...]:
-    """Return the servers and inventories of provision.yaml. Raises an error for a missing one."""
-    if all(Path(text).exists() for text in project.servers):
-        return project.servers
-    state = store.read() if store else None
-    nodes = state.declaration.get("nodes", ()) if state else ()
-    stored = [node["inventory"] for node in nodes if node.get("inventory")]
-    refuse_lost_inventories(project.servers, [*stored, *ansible_settings().get("inventory", ())])
-    return project.servers
-
-
-def pairs(texts: Sequence[str], option: str) -> dict[str, str]:
-    """Return an option's NAME=VALUE arguments as a mapping."""
-    for text in texts:
-        if "=" not in text:
-            raise click.BadParameter(f"{text!r} is not in the form NAME=VALUE", param_hint=option)
-    return dict(text.split("=", 1) for text in texts)

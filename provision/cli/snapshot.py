@@ -11,7 +11,6 @@ from provision.cli.output import progress, steps, table
 from provision.notices import Notice
 from provision.terminal import clean
 lazy from provision import grouping
-lazy from provision.cli.console import open_output
 lazy from provision.cluster import snapshot_files
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.commands import snapshot
@@ -45,7 +44,7 @@ def save(ctx: click.Context, /, name: str, force: bool) -> None:
     All machines pause while their disks are copied. A cluster with existing servers is refused.
     """
     common = settings(ctx)
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         snapshot.save(common.workspace, common.cluster, name, replaces=force, output=output)
     click.echo(f"saved snapshot {name} of cluster {common.cluster}")
     steps([(f"provision snapshot restore {name}", "go back to it")])
@@ -72,7 +71,7 @@ def restore(ctx: click.Context, /, name: str, yes: bool, timeout: int) -> None:
     cut, and this command returns when the cluster is healthy. The snapshot stays.
     """
     common = settings(ctx)
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         snapshot.restore(
             common.workspace, common.cluster, name, consent=consent(yes=yes), output=output
         )

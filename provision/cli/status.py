@@ -10,12 +10,13 @@ import click
 
 from provision import grouping
 from provision.cli.context import common_options, settings
-from provision.cli.output import heading, node_table, paragraph, steps, table
+from provision.cli.output import node_table, steps, table
 from provision.notices import Notice
+from provision.printing import heading, paragraph
 from provision.terminal import clean, quantity
 lazy from provision.access.view import Finding
-lazy from provision.cli.context import Settings
 lazy from provision.cluster.commands.status import Explanations, Status, status
+lazy from provision.invocation.invocation import Invocation
 lazy from provision.verify import remedies
 lazy from provision.verify.checks.published import Service
 lazy from provision.verify.diagnosis import Diagnosis
@@ -68,7 +69,7 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
         return exit_code
 
 
-def _show(status: Status, options: Settings) -> None:
+def _show(status: Status, options: Invocation) -> None:
     origin = f"imported from {status.origin}" if status.origin else status.cluster.driver.name
     heading(f"cluster {status.cluster.name} ({origin})")
     node_table(
@@ -138,7 +139,7 @@ def _service_row(service: Service) -> tuple[str, ...]:
     return service.name, tasks, service.image.partition("@")[0], ports or "-"
 
 
-def _show_checks(status: Status, options: Settings) -> None:
+def _show_checks(status: Status, options: Invocation) -> None:
     """Show the faults, each with its consequences, and the number of checks that passed.
 
     With -v, also show the checks that passed, and every consequence.

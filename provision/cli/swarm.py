@@ -1,6 +1,7 @@
 """provision swarm: manage the swarm's tokens, certificates, autolock, upgrades and backups."""
 
 import json
+import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -17,8 +18,10 @@ from provision.cli.operation import (
     open_target,
 )
 from provision.cli.output import steps, table
+from provision.cli.password_options import vault_options
 from provision.cli.repository import vault_to_read, vault_to_write
-from provision.cli.vault_passwords import vault_from, vault_options
+from provision.invocation.ansible_cfg import read_settings
+from provision.invocation.vault_passwords import configured_vault, vault_from
 from provision.notices import Notice
 lazy from provision.access.swarm import answering_manager, members
 lazy from provision.cluster.commands import swarm
@@ -26,6 +29,7 @@ lazy from provision.cluster.steps.operation import SwarmOperation
 lazy from provision.cluster.swarm.backup import read_backup
 lazy from provision.cluster.swarm.credentials import mask, read_tokens
 lazy from provision.cluster.swarm.upgrade import Upgrade
+lazy from provision.inventory.vault import Vault
 
 _PASSWORD_OPTION = "--vault-password-file"
 
@@ -232,7 +236,7 @@ def backup(
 
     The command refuses while autolock is on, because Docker cannot restore such a backup.
     """
-    vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
+    vault = _vault(vault_files, vault_ids, ask_vault_pass)
     vault = vault or vault_to_write(_PASSWORD_OPTION)
     with open_target(ctx) as target:
         summary = swarm.backup(target, file, node, vault)
@@ -271,8 +275,15 @@ def restore(
 
     Tasks start on the nodes that have their volumes; the command names those that cannot.
     """
-    vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
+    vault = _vault(vault_files, vault_ids, ask_vault_pass)
     archive = read_backup(file, vault or vault_to_read(file, _PASSWORD_OPTION))
     with open_target(ctx) as target:
         swarm.restore(target, archive, node, consent(yes=yes))
     steps([("provision verify", "check that the cluster works")])
+
+
+def _vault(files: tuple[str, ...], ids: tuple[str, ...], asks: bool) -> Vault | None:
+    """Return the vault of a backup. The current folder's ansible.cfg may be somebody else's."""
+    return vault_from(files, ids, asks) or configured_vault(
+        read_settings(os.environ, trust_folder=False)
+    )

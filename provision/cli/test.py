@@ -1,12 +1,20 @@
 """provision test: test a playbook or a role on a throwaway cluster."""
 
+from functools import partial
+from pathlib import Path
 from typing import Any
+lazy import tempfile
 
 import click
 
-from provision.cli.context import common_options
-from provision.cli.testing.options import test_options
-lazy from provision.cli.testing.front_end import run_test
+from provision.cli.context import common_options, settings
+from provision.cli.trial_options import read_options, read_play_options, trial_options
+lazy from provision.rehearsal.request import RehearsalRequest, needs_rehearsal
+lazy from provision.rehearsal.stages import rehearse
+lazy from provision.testing.molecule import sequence
+lazy from provision.testing.molecule.request import find_scenario, for_scenario, read_scenario
+lazy from provision.testing.request import for_subject
+lazy from provision.testing.trial import run_trial
 
 
 @click.command("test", context_settings={"ignore_unknown_options": True})
@@ -26,10 +34,10 @@ lazy from provision.cli.testing.front_end import run_test
     metavar="NAME",
     help="Debian or Ubuntu release of the nodes. Repeat it to get one node per release.",
 )
-@test_options
+@trial_options
 @common_options
 @click.pass_context
-def command(ctx: click.Context, /, **options: Any) -> None:
+def command(ctx: click.Context, /, **values: Any) -> None:
     """Test a playbook, role or scenario on new nodes.
 
     This creates a cluster with the settings of provision.yaml, runs the playbook twice, runs the
@@ -51,4 +59,16 @@ def command(ctx: click.Context, /, **options: Any) -> None:
       provision test site.yml
       provision test roles/nginx --plain  # omit Docker and Consul
     """
-    run_test(ctx, **options)
+    options, invocation = read_options(ctx, **values), settings(ctx)
+    if path := find_scenario(options, invocation):
+        scratch = Path(ctx.with_resource(tempfile.TemporaryDirectory(prefix="provision-test-")))
+        scenario = read_scenario(path, scratch, values["releases"], options, invocation)
+        own = {words: read_play_options(ctx, words) for words in scenario.all_arguments}
+        request = for_scenario(scenario, path, own[scenario.arguments], options, invocation)
+        run_trial(request, invocation, partial(sequence.run, scenario, own))
+    elif values["arguments"] and not options.play.playbooks:
+        raise click.UsageError("Missing argument 'PLAYBOOKS'.")
+    elif needs_rehearsal(options, invocation):
+        rehearse(RehearsalRequest(options, command="test"), invocation)
+    else:
+        run_trial(for_subject(options, invocation), invocation)

@@ -1,7 +1,5 @@
 """provision up: create a cluster's machines, and install Docker and Consul on them."""
 
-from collections.abc import Mapping
-from functools import partial
 from typing import Any
 
 import click
@@ -10,15 +8,17 @@ from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.html_report import html_option
-from provision.cli.operation import consent, gated
-from provision.cli.output import heading, node_table, paragraph, steps
-from provision.cli.plan import counted, show, show_whole, up_arguments, up_options
+from provision.cli.operation import gated, terminal_prompt
+from provision.cli.output import node_table, steps
+from provision.cli.plan import counted, show, show_whole, up_options
+from provision.printing import heading, paragraph
 from provision.terminal import clean
-lazy from provision.cli.console import open_output
 lazy from provision.cluster.inventories.machines import hosts_without_machines
 lazy from provision.cluster.model.declaration import PLAIN
 lazy from provision.cluster.survey import versions
-lazy from provision.cluster.up import Up, up
+lazy from provision.cluster.up import Up
+lazy from provision.commands.up import up
+lazy from provision.commands.up_options import UpOptions
 lazy from provision.verify.checks.formation import forming_step
 
 _HEADINGS = {
@@ -76,28 +76,10 @@ def command(ctx: click.Context, /, **options: Any) -> None:
     or --memory resizes containers while they run, and restarts VMs one at a time. `-e
     ansible_user=USER` changes the login user of running machines that provision has created.
     """
-    _show(bring_up(ctx, options), installed=not options["no_install"])
-
-
-def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
-    """Create or update the selected cluster, given the values of the command's options."""
-    name, options = settings(ctx).cluster, dict(values)
-    yes, delete_volumes = options.pop("yes"), options.pop("delete_volumes")
-    timeout = options.pop("timeout")
-    check = settings(ctx).check
-
-    with open_output(ctx) as output:
-        request, arguments = up_arguments(ctx, options)
-        return up(
-            settings(ctx).workspace,
-            name,
-            request,
-            **arguments,
-            output=output,
-            approve=partial(show_whole if check else show, name),
-            consent=consent(yes=yes, delete_volumes=delete_volumes),
-            wait=timeout,
-        )
+    invocation = settings(ctx)
+    invocation.prompt = terminal_prompt()
+    invocation.show_plan = show_whole if invocation.check else show
+    _show(up(UpOptions(**options), invocation), installed=not options["no_install"])
 
 
 def _show(result: Up, *, installed: bool) -> None:

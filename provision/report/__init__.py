@@ -10,10 +10,9 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-lazy import click
-
 from provision import workflow_commands
 from provision.errors import ProvisionError
+from provision.printing import echo
 from provision.runner.events import Subscriber
 lazy from provision.report.ci_reports import Problems, junit_xml
 lazy from provision.report.files import prepare, write_file
@@ -91,5 +90,5 @@ def profile(path: Path | None) -> Iterator[Subscriber]:
     Raises:
         ProvisionError: the file cannot be written.
     """
-    with closing(Profile(click.echo, path)) as report:
+    with closing(Profile(echo, path)) as report:
         yield report

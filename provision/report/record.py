@@ -204,6 +204,10 @@ class CheckRecord:
     findings: Sequence[Finding] = ()
 
 
+class OwnTestRecord(CheckRecord):
+    """The result of a project's test. Its area may have the name of a built-in one."""
+
+
 @dataclass(frozen=True, slots=True)
 class Measurement:
     """A duration that a drill measured, and the minimum that the timeouts allow."""

@@ -1,5 +1,5 @@
-"""Test a playbook, a role or a Molecule scenario on nodes, for `provision test`.
+"""Trials: create a cluster, play twice, verify, and remove the cluster.
 
-``checkout`` and ``discovery`` find what a test needs, and ``stages`` or ``molecule`` run it.
-``verdict`` counts its checks, and ``tools`` describes what the caller provides.
+``request`` and ``molecule.request`` build a trial's request, and ``trial`` runs it with ``stages``
+or ``molecule.sequence``. ``verdict`` counts its checks.
 """

@@ -1,9 +1,10 @@
-"""Find the tests of a role or a project."""
+"""Find the tests and the Molecule scenarios of a role or a project."""
 
 import glob
 import itertools
 import json
 import os
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -13,8 +14,11 @@ from pathlib import Path
 
 from provision import grouping, processes
 from provision.errors import UsageError
+from provision.galaxy.checkout import is_role
 from provision.verify.configuration import find_configuration
 lazy from provision.testing.node_tests import may_use_nodes
+
+SCENARIO_FILE = "molecule.yml"
 
 _OF_MODULES = ("unit", "units", "integration", "sanity")
 """The folders in tests/ in which roles test their own modules."""
@@ -168,3 +172,35 @@ def _ask_pytest(files: list[Path], folder: Path) -> list[Path] | None:
 def files_in(folder: Path) -> list[Path]:
     """Return the files that `provision verify FOLDER` collects."""
     return find_configuration([folder]).files_in(folder)
+
+
+def scenarios_in(project: Path) -> list[Path]:
+    """Return the folders of a project's scenarios."""
+    patterns = (f"molecule/*/{SCENARIO_FILE}", f"extensions/molecule/*/{SCENARIO_FILE}")
+    return [file.parent for pattern in patterns for file in sorted(project.glob(pattern))]
+
+
+def scenario_at(path: Path) -> Path | None:
+    """Return the folder of the scenario that a path names, or None for a playbook or a role.
+
+    Raises:
+        UsageError: the path is a folder of scenarios.
+    """
+    path = path.parent if path.name == SCENARIO_FILE else path
+    if (path / SCENARIO_FILE).is_file() and (
+        path.resolve().parent.name == "molecule" or not is_role(path)
+    ):
+        return path
+    if not is_role(path) and (hints := unused_scenarios(path)):
+        raise UsageError(f"{path} is neither a role nor a scenario", hint=hints[0])
+    return None
+
+
+def unused_scenarios(folder: Path) -> list[str]:
+    """Return a note about the Molecule scenarios in a folder, if there are any."""
+    paths = sorted(scenarios_in(folder), key=lambda path: path.name != "default")
+    names = [shlex.quote(str(path)) for path in paths]
+    return [
+        f"this does not run {grouping.names(names)}; `provision test {name}` runs that scenario"
+        for name in names[:1]
+    ]

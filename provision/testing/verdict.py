@@ -1,13 +1,12 @@
 """Count the checks that have run, because work that was skipped verifies nothing."""
 
 import re
-from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 
 from provision import grouping
 from provision.report.record import CheckRecord, CommandRecord, Outcome, Recorder, TaskRecord
-from provision.runner.events import Event, HostFinished, NoHosts, Status, Turn
+from provision.runner.events import Event, HostFinished, NoHosts, Status, Subscriber, Turn
 from provision.terminal import quantity
 
 NO_WORK = ("gather_facts", "include_role", "include_tasks", "meta")
@@ -28,6 +27,7 @@ class PlaybookRun(Recorder):
         conditions: the locations of the tasks with ``failed_when`` or ``until``.
         skipped_by_machine: the tasks that a condition on the virtualization has skipped.
         witness: gets each ``Turn`` of provision's runner.
+        follower: gets each event.
     """
 
     def __init__(self, record: CommandRecord | None = None) -> None:
@@ -38,11 +38,14 @@ class PlaybookRun(Recorder):
         self.conditions: set[str] = set()
         self.skipped_by_machine: list[TaskRecord] = []
         self.witness: Callable[[Turn], object] | None = None
+        self.follower: Subscriber | None = None
         if record:
             record.runs.append(self)
 
     def __call__(self, event: Event) -> None:
         super().__call__(event)
+        if self.follower:
+            self.follower(event)
         if isinstance(event, NoHosts):
             self.unmatched.append(event.pattern)
             self.empty_plays.append(event.play or event.pattern)
@@ -63,17 +66,6 @@ def _asks_for_machine(condition: object) -> bool:
 
 def tasks_of(recorder: Recorder) -> Iterator[TaskRecord]:
     return (task for play in recorder.plays for task in play.tasks.values())
-
-
-class OwnTestRecord(CheckRecord):
-    """The result of a project's test. Its area may have the name of a built-in one."""
-
-
-def own_summary(outcomes: Iterable[str]) -> str:
-    """Return the words that count the project's tests after the total of all checks."""
-    counts = Counter(outcomes)
-    parts = [f"{counts[name]} {name}" for name in ("failed", "passed", "skipped") if counts[name]]
-    return f"your tests among them: {', '.join(parts) or 'none'}"
 
 
 @dataclass

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.cli.known_settings import SETTINGS
 from provision.errors import TemplateError
 from provision.installed_ansible import NEWEST_FOLLOWED, OLDEST_FOLLOWED
+from provision.invocation.known_settings import SETTINGS
 from provision.playbook.keywords import keywords_of
 from provision.runner.catalog import catalog
 from provision.templating.environment import native_environment

@@ -33,14 +33,14 @@ SECRETS = (
     "provision/runner/task/consul_token.py",
     "provision/runner/masking.py",
     "provision/runner/secret_reads.py",
-    "provision/testing/changes/evidence.py",
+    "provision/rehearsal/changes/evidence.py",
 )
 REHEARSALS = (
     "playbooks/rehearsal/files/simulation/modules.py",
     "playbooks/rehearsal/files/simulation/settings.py",
     "provision/agent/guard",
-    "provision/cli/isolation.py",
-    "provision/cli/rehearsal_vault.py",
+    "provision/commands/isolation.py",
+    "provision/commands/vaults.py",
     "provision/cluster/inventories/links.py",
     "provision/cluster/inventories/merged.py",
     "provision/cluster/inventories/overlay.py",

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.agent.spec import Param, Spec
-from provision.cli.known_settings import SETTINGS
+from provision.invocation.known_settings import SETTINGS
 from provision.playbook.keywords import KEYWORDS
 from provision.runner.catalog import catalog as module_catalog
 from provision.templating.fallbacks import FALLBACKS

@@ -3,7 +3,7 @@
 import textwrap
 from collections.abc import Iterator
 
-from provision.cli.known_settings import SETTINGS
+from provision.invocation.known_settings import SETTINGS
 from tests.reference.markdown import NOTE, table
 
 SECTIONS = {

@@ -12,8 +12,8 @@ import pytest
 import yaml
 
 from provision.cli.app import cli, run
-from provision.cli.known_settings import SETTINGS
 from provision.cluster.project.project_file import FILE, read_project_file, role_variables
+from provision.invocation.known_settings import SETTINGS
 
 ROOT = Path(__file__).parents[2]
 ROLES = ROOT / "playbooks" / "roles"

@@ -71,7 +71,7 @@ def test_every_dependency_is_locked_with_hashes(lock: str, extras: tuple[str, ..
 
 MAY_CREATE_TEMPLATES = {
     "cli/run.py",  # arguments of the module
-    "cli/variables.py",  # -e
+    "commands/variables.py",  # -e
     "cluster/cluster.py",  # constants
     "cluster/inventories/merged.py",  # a constant
     "cluster/inventories/rehearsal.py",  # a constant
@@ -131,16 +131,10 @@ def test_only_text_of_this_machines_users_can_be_a_template() -> None:
 
 
 MAY_COMPARE_DRIVERS = {
+    "cli/machine/create.py",  # It translates the names that docker-machine has for drivers.
     # These compare the names of Molecule's drivers.
     "testing/molecule/images.py",
     "testing/molecule/platforms.py",
-    # These do not ask for capabilities yet.
-    "cli/init.py",
-    "cli/machine/create.py",
-    "cli/testing/scenario_options.py",
-    "testing/changes/cache.py",
-    "testing/changes/measurement.py",
-    "testing/molecule/inventory.py",
 }
 DRIVER_NAME = re.compile(
     r"'(docker|vagrant|static)'|SERVER_DRIVER|(Docker|Vagrant|Static)Driver\b(?!\()"

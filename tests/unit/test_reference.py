@@ -15,7 +15,6 @@ ROOT = Path(__file__).parents[2]
 
 NOT_THIS_MACHINES_SETTINGS = {
     "_PROVISION_RESULTS",
-    "_PROVISION_RECORDING",
     "PROVISION_AUTHORIZED_KEY",  # provision sets these for programs that it starts.
     "PROVISION_NAMESERVERS",
     "PROVISION_LOCKS",

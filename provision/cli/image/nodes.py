@@ -5,13 +5,12 @@ lazy import shutil
 
 import click
 
-from provision.cli.context import common_options
+from provision.cli.context import common_options, extra_vars_option, settings
 from provision.cli.json_output import json_option, print_json
 from provision.cli.output import progress, steps, table
 from provision.cli.shape_options import DISK
-from provision.cli.variables import extra_vars_option, parse_extra_vars
+from provision.commands.variables import parse_extra_vars
 from provision.machines.releases import as_codename, is_ubuntu
-lazy from provision.cli.console import open_output
 lazy from provision.cluster.commands.bake import bake as build_image
 lazy from provision.cluster.commands.bake import remove_abandoned
 lazy from provision.cluster.project.project_roles import copies_in
@@ -88,7 +87,7 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
     `provision up` also builds it if it is missing. The image contains nothing that belongs to a
     single node: no keys, certificates, machine ID, or logs.
     """
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         baked = build_image(
             release,
             parse_extra_vars(extra_vars),

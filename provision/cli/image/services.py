@@ -14,7 +14,6 @@ from provision.cli.shape_options import pairs
 from provision.errors import UsageError
 from provision.notices import Notice
 from provision.terminal import clean
-lazy from provision.cli.console import open_output
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.commands import registry as registries
 lazy from provision.cluster.commands.push import push_images
@@ -268,7 +267,7 @@ def registry(
     The registry uses TLS, and only the cluster's nodes have access to it.
     """
     cluster = settings(ctx).cluster
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         service = registries.run(
             settings(ctx).workspace,
             cluster,

@@ -6,8 +6,7 @@ upgrade.
 
 import click
 
-from provision.cli.console import open_output
-from provision.cli.context import common_options
+from provision.cli.context import common_options, settings
 from provision.cli.machine import find_machines, names_argument
 from provision.cli.operation import (
     consent,
@@ -101,7 +100,7 @@ def rm(
 @gated
 def provision(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Set up Docker on machines again."""
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         lifecycle.provision(
             find_machines(ctx, names), progress=output.progress, subscribers=[output]
         )
@@ -117,7 +116,7 @@ def upgrade(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 
     Installs the newest version in each machine's package source.
     """
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         lifecycle.upgrade(find_machines(ctx, names), progress=output.progress, subscribers=[output])
 
 
@@ -142,7 +141,7 @@ def regenerate_certs(
     """
     machines = find_machines(ctx, names)
     answers = consent(yes=force, option="--force")
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         lifecycle.regenerate(
             machines,
             client=client_certs,
@@ -153,7 +152,7 @@ def regenerate_certs(
 
 
 def _start(ctx: click.Context, names: tuple[str, ...], *, stop_first: bool) -> None:
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         machines = find_machines(ctx, names)
         lifecycle.start(
             machines, stop_first=stop_first, progress=output.progress, subscribers=[output]

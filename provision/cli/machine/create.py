@@ -5,17 +5,18 @@ from typing import Any
 
 import click
 
-from provision.cli.context import Settings, common_options, settings
+from provision.cli.context import common_options, settings
 from provision.cli.operation import gated
 from provision.cli.output import steps
 from provision.cli.shape_options import CPUS, DISK, IMAGE_HELP, MEMORY
 from provision.errors import UsageError
-lazy from provision.cli.console import open_output
-lazy from provision.cli.other_project import admit_machine
+from provision.invocation.invocation import Invocation
 lazy from provision.cluster.commands.machine.create import MachineOptions
 lazy from provision.cluster.commands.machine.create import create as create_machine
 lazy from provision.cluster.commands.machine.engine_options import engine_variables
 lazy from provision.cluster.connections.machine_lookup import OWN_CLUSTER
+lazy from provision.invocation.other_project import admit_machine
+lazy from provision.machines.driver import SERVER_DRIVER, adopts_servers
 
 _CLOUDS = frozenset(
     {
@@ -140,9 +141,9 @@ def create(ctx: click.Context, /, **options: Any) -> None:
     common = settings(ctx)
     cluster = common.named or OWN_CLUSTER
     admit_machine(common, cluster)
-    with open_output(ctx) as output:
+    with settings(ctx).open_output() as output:
         # Other commands use the cluster of single machines only if it is named.
-        output.with_cluster = Settings(named=cluster).with_cluster
+        output.with_cluster = Invocation(named=cluster).with_cluster
         machine = create_machine(
             settings(ctx).workspace,
             cluster,
@@ -212,8 +213,8 @@ def _driver(name: str | None, server: Mapping[str, str]) -> str | None:
     if name is not None:
         name = _ALIASES.get(name, name)
     if name is None and "address" in server:
-        return "static"
-    if server and name != "static":
+        return SERVER_DRIVER
+    if server and not adopts_servers(name):
         raise UsageError(
             f"the driver '{name or 'auto'}' cannot adopt a server, but an address or an SSH option "
             "is given",

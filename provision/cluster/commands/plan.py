@@ -1,9 +1,7 @@
 """`provision plan`: show what `up` and `bootstrap` would change. This changes nothing."""
 
-from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.decide import decide
@@ -13,9 +11,7 @@ from provision.cluster.commands.up.observe import machines_of, observe_cluster
 from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.requirements import with_driver_warnings, with_requirements
-from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.data import saved_volumes
-from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.steps.operation import convert_no_answer
 from provision.cluster.survey import effects
 from provision.cluster.survey.look import with_disks
@@ -28,16 +24,10 @@ from provision.transport.pool import SessionPool
 def plan(
     workspace: Path,
     name: str,
-    options: ClusterRequest,
-    project: ProjectFile | None = None,
-    *,
-    driver: str | None = None,
-    driver_options: Mapping[str, str] | None = None,
-    install: bool = True,
-    variables: Mapping[str, Any] | None = None,
+    request: UpRequest,
     progress: Progress = lambda machine, line: None,
 ) -> UpPlan:
-    """Return the changes that `up` would make with the same arguments.
+    """Return the changes that `up` would make with the same request.
 
     If all machines stay as they are, the plan also contains the changes of `bootstrap`. If `up`
     would refuse a server or lacks a requirement, the plan is returned with these ``failures``.
@@ -45,9 +35,6 @@ def plan(
     Raises:
         UsageError: `up` would refuse the request itself.
     """
-    request = UpRequest(
-        options, driver, driver_options or {}, install, project=project, variables=variables
-    )
     with SessionPool() as sessions, convert_no_answer():
         declared = declare(ClusterStore(workspace, name), request)
         proposal = decide(observe_cluster(declared, sessions, progress))
@@ -57,7 +44,7 @@ def plan(
         except ProvisionError as obstacle:
             proposal = replace(proposal, plan=_with_losses(proposal))
             failures[f"cluster {name}"] = obstacle
-        result = with_dry_run(proposal, sessions) if install else proposal.plan
+        result = with_dry_run(proposal, sessions) if request.install else proposal.plan
         return replace(result, failures={**result.failures, **failures})
 
 

@@ -15,7 +15,7 @@ from provision.machines.store import ClusterStore
 
 
 class Selection(Protocol):
-    """How a command line selects its cluster. ``cli.context.Settings`` explains the members."""
+    """How a command line selects its cluster. ``Invocation`` explains the members."""
 
     named: str | None
 

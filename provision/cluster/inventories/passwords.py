@@ -40,10 +40,6 @@ class Passwords:
     variables: Mapping[str, Any] = field(default_factory=dict)
     for_unknown_keys: bool = field(default=False, kw_only=True)
 
-    def allows_unknown_keys(self) -> bool:
-        """Return ``for_unknown_keys``. The command line answers only in the command's thread."""
-        return self.for_unknown_keys
-
     def for_login(self, inventory: str) -> str | None:
         return self.password
 

@@ -99,7 +99,7 @@ def find_new_servers(
     specs = {node.name: node.spec() for node in cluster.declaration.servers}
     new_names = [name for name in specs if name not in cluster.endpoints]
     driver, found = StaticDriver(), {}
-    allows_unknown_keys = passwords.current().allows_unknown_keys()
+    allows_unknown_keys = passwords.current().for_unknown_keys
     if new_names:
         _refuse_renamed(cluster, new_names)
         driver.prepare(spec, list(specs.values()), progress)

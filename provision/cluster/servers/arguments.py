@@ -74,7 +74,7 @@ def read_servers(
 
     pinned = _pinned(store) if store and any(isinstance(p, Destination) for p in parsed) else None
 
-    allows_unknown_keys = passwords.current().allows_unknown_keys()
+    allows_unknown_keys = passwords.current().for_unknown_keys
 
     def read(text: str, entry: list[_Server] | Destination) -> list[_Server]:
         if isinstance(entry, Destination):

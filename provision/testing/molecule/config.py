@@ -11,8 +11,7 @@ from typing import Any
 from provision import text_files
 from provision.errors import DataError, Location
 from provision.located import plain_yaml
-
-FILE = "molecule.yml"
+from provision.testing.discovery import SCENARIO_FILE
 
 _VARIABLE = re.compile(r"\$(?:(\$)|([^\W\d]\w*)|\{([^\W\d]\w*)(?:(:?-)([^}]*))?\})")
 _KINDS = {dict: "a mapping", list: "a list", str: "text", bool: "true or false"}
@@ -78,12 +77,6 @@ class Config:
                 yield key
 
 
-def scenarios_in(project: Path) -> list[Path]:
-    """Return the folders of a project's scenarios."""
-    patterns = (f"molecule/*/{FILE}", f"extensions/molecule/*/{FILE}")
-    return [file.parent for pattern in patterns for file in sorted(project.glob(pattern))]
-
-
 def project_of(scenario: Path) -> Path:
     """Return the folder in which one would run Molecule."""
     project = next((p.parent for p in scenario.parents if p.name == "molecule"), Path.cwd())
@@ -96,7 +89,7 @@ def read(scenario: Path, variables: Mapping[str, str]) -> Config:
     root = next((p for p in (project, *project.parents) if (p / ".git").exists()), project)
     bases = [folder / ".config/molecule/config.yml" for folder in (project, root, Path.home())]
     bases.insert(2, project / "extensions/molecule/config.yml")
-    files = [*[base for base in bases if base.is_file()][:1], scenario / FILE]
+    files = [*[base for base in bases if base.is_file()][:1], scenario / SCENARIO_FILE]
     config = Config(files[-1], merged(*(read_mapping(file, variables) for file in files)))
     for section, known in _KEYS.items():
         given: Any = config.data.get(section) if section else config.data

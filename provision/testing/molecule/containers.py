@@ -18,8 +18,8 @@ from provision.machines.docker.guests import name_of
 from provision.machines.docker.network import network_name
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
+from provision.printing import inform
 from provision.testing.molecule.images import INIT, Image
-from provision.testing.tools import show
 from provision.transport.pool import SessionPool
 from provision.transport.session import Request
 from provision.transport.target import Target
@@ -115,7 +115,7 @@ class Containers:
         else:
             needs_capabilities = settings["systemd"] and bool(INIT.search(" ".join(program)))
         if needs_capabilities:
-            show(
+            inform(
                 Notice.note(f"platform {platform} has a node's capabilities, but is not privileged")
             )
             profile = json.dumps(json.loads(capabilities.seccomp_profile().read_text()))

@@ -24,9 +24,9 @@ from provision.machines.docker.engine import Engine, EngineAddress, docker_error
 from provision.machines.docker.guests import CONNECTION
 from provision.machines.docker.node_image import last_lines
 from provision.machines.proxies import download_proxies
+from provision.printing import inform
 from provision.templating import Templar
 from provision.testing.molecule.config import Config, interpolate
-from provision.testing.tools import show
 from provision.threads import ThreadPool
 
 INIT = re.compile(r"(/usr)?/(sbin/init|lib/systemd/systemd)\b")
@@ -84,7 +84,7 @@ class Image:
             return self.name
         recipe = repr((self.dockerfile, self.context, self.arguments)).encode()
         tag, output = f"provision-platform:{hashlib.sha256(recipe).hexdigest()[:12]}", ""
-        show(f"building {tag} from {self.name}")
+        inform(f"building {tag} from {self.name}")
         with (
             tempfile.TemporaryDirectory(prefix="provision-test-") as folder,
             docker_errors(f"build the image of platform {self.settings['name']}"),
@@ -230,7 +230,7 @@ class Images:
         try:
             with closing(self.engine.connect(_REGISTRY_TIMEOUT)) as client:
                 client.images.get_registry_data(name, auth_config=login)
-            show(f"pulling {name}")
+            inform(f"pulling {name}")
             lines = api.pull(name, stream=True, decode=True, auth_config=login, platform=platform)
             problem = "".join(line.get("error", "") for line in lines)
         except DockerException as error:

@@ -21,6 +21,7 @@ from provision.located import LocatedStr, VaultText
 from provision.machines.docker.guests import connection
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
+from provision.printing import inform
 from provision.testing.molecule.config import Config, merged
 from provision.testing.molecule.containers import Containers
 from provision.testing.molecule.images import Images
@@ -30,7 +31,6 @@ from provision.testing.molecule.platforms import (
     missing_packages,
     of_host,
 )
-from provision.testing.tools import show
 from provision.transport.pool import SessionPool
 
 _NOWHERE = {
@@ -232,8 +232,8 @@ class ScenarioInventory:
         )
         own = cluster.inventory()
         engine = cluster.driver_options.get("engine", "")
-        is_local = cluster.driver.name == "docker" and engine.startswith("unix://")
-        removes_packages = cluster.driver.name == "docker" and not has_own_image
+        is_local = cluster.capabilities.uses_node_images and engine.startswith("unix://")
+        removes_packages = cluster.capabilities.uses_node_images and not has_own_image
         with SessionPool() as sessions:
             for platform, node in pairs:
                 given = self._variables.get(platform.name, {})
@@ -263,9 +263,9 @@ class ScenarioInventory:
     def _packages_to_remove(self, platform: Platform) -> list[str]:
         """Return the packages that a stand-in loses, and tell the user how it differs."""
         if missing := missing_packages(self._config, platform):
-            show(Notice.note(f"{platform.name} runs without {', '.join(missing)}"))
+            inform(Notice.note(f"{platform.name} runs without {', '.join(missing)}"))
         if doubtful := doubtful_packages(self._config, platform):
-            show(
+            inform(
                 Notice.warning(
                     f"{platform.name} has {', '.join(doubtful)}, which {platform.image} may "
                     "lack; pull that image to test on it"

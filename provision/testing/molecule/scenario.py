@@ -13,12 +13,13 @@ from typing import Any
 import yaml
 
 from provision.errors import did_you_mean
+from provision.galaxy.checkout import Checkout, requirement_files, yaml_files
 from provision.inventory.vault import Vault
-from provision.testing.checkout import Checkout, requirement_files, yaml_files
+from provision.invocation.environment import Environment
+from provision.testing.discovery import SCENARIO_FILE
 from provision.testing.molecule import config, platforms, playbooks
 from provision.testing.molecule.images import Images
 from provision.testing.molecule.inventory import ScenarioInventory
-from provision.testing.tools import environment
 
 _SEQUENCE = ("prepare", "converge", "idempotence", "side_effect", "verify", "cleanup")
 _CONVERGING = ("converge", "idempotence", "check")
@@ -77,7 +78,7 @@ class Scenario:
         self.stand_ins: dict[str, str] = {}
         self.variables = self._molecule_variables()
         self._config = settings = config.read(self.folder, os.environ | self.variables)
-        with environment(self.folder, self.variables):  # for lookups in Dockerfile.j2
+        with Environment(self.folder, self.variables).exported():  # for lookups in Dockerfile.j2
             self.platforms = platforms.select(settings, releases, self.notes, images)
         self.inventory = ScenarioInventory(
             Path(self.variables["MOLECULE_INVENTORY_FILE"]), settings, self.platforms, self.notes
@@ -116,7 +117,7 @@ class Scenario:
         if unused := [*settings.unread()]:
             self.notes.append(f"the test does not use the scenario's {', '.join(unused)}")
         resolved = settings.data | {"platforms": [entry.settings for entry in self.platforms]}
-        (scratch / config.FILE).write_text(yaml.safe_dump(resolved), encoding="utf-8")
+        (scratch / SCENARIO_FILE).write_text(yaml.safe_dump(resolved), encoding="utf-8")
 
     @property
     def teardown(self) -> list[Step]:
@@ -128,13 +129,18 @@ class Scenario:
         names = [str(entry["name"]) for entry in self._config.get("platforms", list[Any]())]
         return [name for name in names if all(p.name != name for p in self.platforms)]
 
-    def arguments_of(self, step: Step) -> list[str]:
+    @property
+    def all_arguments(self) -> set[tuple[str, ...]]:
+        """Return each result that ``arguments_of`` can have."""
+        return {self.arguments_of(Step(name, ())) for name in ("converge", "create", "verify")}
+
+    def arguments_of(self, step: Step) -> tuple[str, ...]:
         """Return the runner's options. As in Molecule, only converge's playbook gets `become`."""
         options = {} if step.name in ("create", "destroy") else dict(self._options)
         if step.name not in _CONVERGING and Step("converge", step.files) not in self.steps:
             options.pop("become", None)
         keys = ("provisioner.ansible_args", "ansible.executor.args.ansible_playbook")
-        return [*_as_options(options), *self._config.words(*keys)]
+        return (*_as_options(options), *self._config.words(*keys))
 
     def use_inventories(self, sources: Sequence[str], vault: Vault | None) -> None:
         """Complete the platforms and steps, given the values of --inventory in ``arguments``."""
@@ -172,7 +178,7 @@ class Scenario:
                 "MOLECULE_DEBUG": False,
                 "MOLECULE_ENV_FILE": file,
                 "MOLECULE_EPHEMERAL_DIRECTORY": self.scratch,
-                "MOLECULE_FILE": self.scratch / config.FILE,
+                "MOLECULE_FILE": self.scratch / SCENARIO_FILE,
                 "MOLECULE_INSTANCE_CONFIG": self.scratch / "instance_config.yml",
                 "MOLECULE_INVENTORY_FILE": self.scratch / "inventory" / "ansible_inventory.yml",
                 "MOLECULE_PROJECT_DIRECTORY": self.project,

@@ -1,7 +1,6 @@
 """Run the steps of a scenario."""
 
 import os
-import re
 import shlex
 import sys
 import tempfile
@@ -9,21 +8,23 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
-from itertools import pairwise, starmap
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree as ET
 
 from provision import grouping, processes
+from provision.commands.play_request import PlayRequest
 from provision.errors import ProvisionError
+from provision.galaxy.checkout import ansible_program
 from provision.installed_ansible import installed_ansible
+from provision.invocation.ansible_cfg import read_settings
+from provision.invocation.environment import Environment
 from provision.machines.docker import guests
 from provision.report.record import CheckRecord, CommandRecord
 from provision.testing import stages
-from provision.testing.checkout import ansible_program
-from provision.testing.molecule.config import FILE
+from provision.testing.discovery import SCENARIO_FILE
 from provision.testing.molecule.playbooks import is_empty
 from provision.testing.molecule.scenario import Scenario, Step
-from provision.testing.tools import RunnerIn, environment
 from provision.testing.verdict import Checks, PlaybookRun, tasks_of
 
 _REPORTS = {
@@ -32,13 +33,17 @@ _REPORTS = {
     "verify": "verify",
     "testinfra": "verify",
 }
-_OUTPUTS = ("--html=", "--json=", "--junit=")
+_OUTPUTS = ("html", "json_lines", "junit")
+_INPUTS = ("private_key", "connection_password_file", "become_password_file", "scheduler_key")
 _NO_TESTS = 5
 """The exit code of pytest if it has collected nothing."""
 
 
-def run(trial: stages.Trial, scenario: Scenario) -> str:
-    """Run a scenario, and return what has passed on what. The trial's arguments are only options.
+def run(scenario: Scenario, own: Mapping[tuple[str, ...], PlayRequest], trial: stages.Trial) -> str:
+    """Run a scenario, and return what has passed on what.
+
+    Parameters:
+        own: the meaning of each of the scenario's ``all_arguments``.
 
     Raises:
         ProvisionError: a step has failed.
@@ -46,29 +51,34 @@ def run(trial: stages.Trial, scenario: Scenario) -> str:
     if scenario.replaces_skipped_tags:
         trial = replace(trial, runs_notest=True, has_default_tags=False)
     with stages.reporting(trial) as record, ExitStack() as stack:
-        with environment(scenario.folder, scenario.variables):
-            configured = trial.commands.ansible_config()
+        environment = replace(
+            trial.play.environment.adding(scenario.variables), folder=scenario.folder
+        )
+        with environment.exported():
+            configured = read_settings(environment.complete, warn=False)
         installed = scenario.checkout.install(scenario.requirements, configured)
         paths = scenario.checkout.search_paths(scenario.scratch, installed, configured)
-        steps = _Steps(trial, scenario, scenario.variables | paths, record)
+        environment = environment.adding(paths)
+        for_verifier = environment.adding(scenario.verifier_variables)
+        steps = _Steps(trial, scenario, own, environment, for_verifier, record)
         steps.check()
-        store = trial.commands.store
+        store = trial.invocation.store
         is_new = not store.state_file.exists()
         is_reused = scenario.platforms and (not is_new or guests.recorded(store))
         if images := {p.name: p.image for p in scenario.platforms if p.own_image}:
-            guests.record(trial.commands.store, images)
+            guests.record(store, images)
         if len(images) < len(scenario.platforms):
-            cluster = trial.commands.create_cluster(trial.up_options)
+            cluster = stages.create_cluster(trial)
             scenario.inventory.connect(
                 cluster,
                 is_new=is_new,
-                for_ansible=trial.uses_ansible,
-                has_own_image=bool(trial.up_options["image"]),
+                for_ansible=trial.options.uses_ansible,
+                has_own_image=bool(trial.options.up.image),
             )
             stack.enter_context(stages.guarded(trial, cluster))
         elif images:
-            trial.commands.announce(f"Starting the containers of {trial.commands.store.name}")
-            scenario.inventory.start_containers(trial.commands.store, {})
+            stages.announce(f"Starting the containers of {store.name}")
+            scenario.inventory.start_containers(store, {})
         steps.isolate()
         remaining = list(scenario.steps)
         try:
@@ -108,7 +118,9 @@ def _limits(scenario: Scenario) -> Iterator[str]:
 class _Steps:
     trial: stages.Trial
     scenario: Scenario
-    variables: dict[str, str]
+    own: Mapping[tuple[str, ...], PlayRequest]
+    environment: Environment
+    for_verifier: Environment
     record: CommandRecord
     changes: list[str] = field(default_factory=list)
     checks: Checks = field(default_factory=Checks)
@@ -125,15 +137,12 @@ class _Steps:
         self._check_inventory(playbooks)
         # Later playbooks may use files that earlier ones create.
         for step in [step for step in playing if step.name == "converge"][:1]:
-            stages.check_syntax(self._trial_of(step), self._arguments(step))
+            stages.check_syntax(self._trial_of(step))
 
     def isolate(self) -> None:
         """Keep the following steps away from the data of real hosts with the platforms' names."""
-        scenario = self.scenario
-        with environment(scenario.folder, {}):  # ANSIBLE_CONFIG may be a relative path.
-            for_verifier = self.variables | scenario.verifier_variables
-            scenario.verifier_variables |= self.trial.isolating(for_verifier)
-            self.variables |= self.trial.isolating(self.variables)
+        self.environment = self.trial.isolated(self.environment)
+        self.for_verifier = self.trial.isolated(self.for_verifier)
 
     def run(self, step: Step) -> None:
         if step.name != "testinfra" and len(step.files) > 1:  # They must not share their facts.
@@ -142,21 +151,21 @@ class _Steps:
             return
         if step.name != "destroy":  # It must be able to remove the hosts that `create` has added.
             is_playbook = step.name != "testinfra"
-            self._check_inventory(step.files if is_playbook else [self.scenario.folder / FILE])
+            self._check_inventory(
+                step.files if is_playbook else [self.scenario.folder / SCENARIO_FILE]
+            )
         name = _REPORTS.get(step.name, f"step-{step.name}")
         self._runs[name] += 1
         report = f"{name}-{self._runs[name]}".removesuffix("-1") + ".xml"
-        trial, arguments = self._trial_of(step), self._arguments(step)
+        trial = self._trial_of(step)
         if step.name == "testinfra":
             self._run_testinfra(trial, step.files, (trial.reports / report).absolute())
         elif step.name == "idempotence":
             if trial.runs_twice:
-                self.changes += stages.play_again(
-                    trial, arguments, PlaybookRun(self.record), report
-                )
+                self.changes += stages.play_again(trial, PlaybookRun(self.record), report)
         else:
             nodes = self.nodes if step.name == "converge" else None
-            stages.play(trial, arguments, run := PlaybookRun(self.record), nodes or None, report)
+            stages.play(trial, run := PlaybookRun(self.record), nodes or None, report)
             if step.name == "verify" and not is_empty(step.files[0]):
                 self.checks.add_playbook(trial.title, run)
             if step.name == "converge" and not any(task.outcomes for task in tasks_of(run)):
@@ -167,32 +176,32 @@ class _Steps:
                 )
 
     def _check_inventory(self, playbooks: Sequence[Path]) -> None:
-        with environment(self.scenario.folder, self.variables):
-            self.scenario.inventory.check(playbooks, self.trial.vault)
+        with self.environment.exported():
+            self.scenario.inventory.check(playbooks, self.trial.invocation.passwords.vault)
 
     def _trial_of(self, step: Step) -> stages.Trial:
-        more = self.scenario.verifier_variables if step.name == "verify" else {}
-        runner = RunnerIn(self.trial.runner, self.scenario.folder, self.variables | more)
         title = ", ".join(
             file.name if step.name == "create" else os.path.relpath(file) for file in step.files
         )
         mode = " in check mode" if step.name == "check" else ""
-        return replace(self.trial, title=title + mode, runner=runner, needs_nodes=True)
+        return replace(self.trial, title=title + mode, play=self._request(step), needs_nodes=True)
 
-    def _arguments(self, step: Step) -> list[str]:
+    def _request(self, step: Step) -> PlayRequest:
+        """Return a step's run with the scenario's options, which the user's override."""
         folder, *others = self.scenario.inventory.sources
-        return [
-            *map(str, step.files),
-            f"--inventory={folder}",
-            *self.scenario.arguments_of(step),  # They name the scenario's own inventories.
-            *(f"--inventory={overrides}" for overrides in others[-1:]),
-            *starmap(_with_absolute_path, pairwise(["", *self.trial.arguments])),
-            *(["--check"] if step.name == "check" else []),
-        ]
+        own = self.own[self.scenario.arguments_of(step)]
+        request = own.followed_by(_with_absolute_paths(self.trial.play))
+        return replace(
+            request,
+            playbooks=tuple(step.files),
+            sources=(folder, *own.sources, *others[-1:]),
+            check=request.check or step.name == "check",
+            environment=self.for_verifier if step.name == "verify" else self.environment,
+        )
 
     def _run_testinfra(self, trial: stages.Trial, tests: Sequence[Path], report: Path) -> None:
         """Run pytest with testinfra's own connection, because the tests use its Ansible classes."""
-        trial.commands.announce(f"Running {trial.title}")
+        stages.announce(f"Running {trial.title}")
         sources = self.scenario.inventory.sources
         command = [
             *(sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "--tb=short"),
@@ -203,7 +212,7 @@ class _Steps:
             f"--junitxml={report}",
             *map(str, tests),
         ]
-        variables = os.environ | self.variables | self.scenario.verifier_variables
+        variables = self.for_verifier.complete
         variables["ANSIBLE_INVENTORY"] = ",".join(_as_paths(sources, self.scenario.scratch))
         sys.stdout.flush()
         # The path of ssh's socket must be short.
@@ -220,16 +229,19 @@ class _Steps:
             stages.require_success(stages.EXIT_FAILED, f"pytest {problem} {trial.title}")
 
 
-def _with_absolute_path(previous: str, argument: str) -> str:
-    """Keep an option's file reachable from the scenario's folder, in which playbooks run."""
-    match = re.fullmatch(r"((?:--[\w-]+=|-e)?(?:\w*@)?)(.+)", argument)
-    if not match:
-        return argument
-    option = match[1] if argument.startswith("-") else f"{previous}={match[1]}"
-    is_input = option.endswith(("@", "-file=", "-key=", "--vault-id="))
-    if option in _OUTPUTS or (is_input and os.path.isfile(match[2])):  # noqa: PTH113 - it may be any text
-        return f"{match[1]}{Path(match[2]).absolute()}"
-    return argument
+def _with_absolute_paths(request: PlayRequest) -> PlayRequest:
+    """Keep the options' files reachable from the scenario's folder, in which playbooks run."""
+
+    def located(text: str) -> str:
+        return str(Path(text).absolute()) if os.path.isfile(text) else text  # noqa: PTH113 - it may be any text
+
+    given = request.given
+    files: dict[str, Any] = {name: given[name].absolute() for name in _OUTPUTS if name in given}
+    files |= {name: located(given[name]) for name in _INPUTS if name in given}
+    variables = (
+        f"@{located(text[1:])}" if text.startswith("@") else text for text in request.extra_vars
+    )
+    return replace(request, extra_vars=tuple(variables), **files)
 
 
 def _as_paths(sources: Sequence[str], folder: Path) -> Iterator[str]:

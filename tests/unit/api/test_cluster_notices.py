@@ -1,11 +1,10 @@
 """The API prints nothing, so a program gets warnings and notes as data."""
 
-import json
-from pathlib import Path
-
 import pytest
 
 from provision import api
+from provision.commands.verify import Verified
+from provision.commands.worker import Finished
 from provision.machines.driver import Endpoint
 from provision.notices import announce
 from tests.unit.cluster.static_cluster import static_cluster
@@ -57,10 +56,7 @@ def test_the_notices_of_the_creation_are_kept(cluster, monkeypatch):
 
 
 def test_the_notices_of_the_checks_are_kept(cluster, monkeypatch):
-    def run_command(store, *arguments):
-        report = Path(arguments[arguments.index("--json") + 1])
-        report.write_text(json.dumps({"notices": [api.Notice.note("left out").document()]}))
-
-    monkeypatch.setattr("provision.api.cluster.run_command", run_command)
+    verified = Finished(Verified(0, [api.Notice.note("left out")]))
+    monkeypatch.setattr("provision.commands.worker.call", lambda *_, **__: verified)
     cluster.verify()
     assert cluster.notices == ["note: left out"]

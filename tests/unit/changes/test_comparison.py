@@ -3,10 +3,10 @@
 import pytest
 
 from provision.agent.record.files import File
-from provision.testing.changes.comparison import compare
-from provision.testing.changes.evidence import Secrets
-from provision.testing.changes.file_changes import GENERATED, PACKAGES, PROJECT, RUNTIME, Sides
-from provision.testing.changes.record import MachineRecord
+from provision.rehearsal.changes.comparison import compare
+from provision.rehearsal.changes.evidence import Secrets
+from provision.rehearsal.changes.file_changes import GENERATED, PACKAGES, PROJECT, RUNTIME, Sides
+from provision.rehearsal.changes.record import MachineRecord
 
 FOLDER = File("drwxr-xr-x", "root:root")
 NGINX = {"nginx": {"version": "1", "automatic": "no"}, "libx": {"version": "1", "automatic": "yes"}}

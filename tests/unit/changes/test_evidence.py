@@ -7,14 +7,14 @@ from types import SimpleNamespace
 from provision.agent.record.files import File
 from provision.inventory import Vault, load_inventory
 from provision.playbook import load_playbook
+from provision.rehearsal.changes.evidence import MASKED_ON_CONTAINERS, Evidence
+from provision.rehearsal.changes.file_changes import Sides, compare
+from provision.rehearsal.changes.measurement import hidden_by_containers
+from provision.rehearsal.changes.record import MachineRecord, Record
 from provision.runner.catalog import catalog
 from provision.runner.events import Turn
 from provision.runner.options import RunOptions
 from provision.runner.run import run
-from provision.testing.changes.evidence import MASKED_ON_CONTAINERS, Evidence
-from provision.testing.changes.file_changes import Sides, compare
-from provision.testing.changes.measurement import hidden_by_containers
-from provision.testing.changes.record import MachineRecord, Record
 from provision.testing.verdict import PlaybookRun
 from tests.unit.runner.local_sessions import LocalSessions
 

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from provision.agent.record import files
-from provision.testing.changes.record import network_values
+from provision.rehearsal.changes.record import network_values
 
 
 @pytest.fixture

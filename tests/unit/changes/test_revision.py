@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
-from provision.testing.changes.revision import Revision
+from provision.rehearsal.changes.revision import Revision
 
 
 def git(*arguments):

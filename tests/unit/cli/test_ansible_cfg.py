@@ -2,16 +2,16 @@
 
 import os
 from pathlib import Path
-from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provision.cli.ansible_cfg import FLAGS, OPTIONS, read_settings
 from provision.cli.app import run
-from provision.cli.known_settings import SETTINGS, is_known
+from provision.commands.play_request import PlayRequest
 from provision.errors import ProvisionError, UsageError
+from provision.invocation.ansible_cfg import read_settings
+from provision.invocation.known_settings import SETTINGS, is_known
 
 
 @pytest.fixture(autouse=True)
@@ -57,12 +57,9 @@ def test_paths_are_relative_to_the_folder_of_the_file(home: Path) -> None:
 def test_variables_override_the_file_and_options_override_both(home: Path) -> None:
     (home / "ansible.cfg").write_text("[defaults]\nremote_user = file\nforks = 7\n")
     settings = read_settings({"ANSIBLE_REMOTE_USER": "variable", "ANSIBLE_FORKS": "9"})
-    options: dict[str, Any] = dict.fromkeys([*OPTIONS, *FLAGS, "connection"])
-    settings.set_defaults(options)
-    assert (options["user"], options["forks"]) == ("variable", 9)
-    options["user"] = "option"
-    settings.set_defaults(options)
-    assert options["user"] == "option"
+    request = PlayRequest().with_defaults(settings)
+    assert (request.user, request.forks) == ("variable", 9)
+    assert PlayRequest(user="option").with_defaults(settings).user == "option"
 
 
 def test_the_nearest_file_is_used(home: Path) -> None:

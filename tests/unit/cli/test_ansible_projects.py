@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from provision.cli import app
-from provision.cli.ansible_cfg import read_settings
+from provision.invocation.ansible_cfg import read_settings
 from tests.unit.verify.test_project import write
 
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run, wrap_lines
-from provision.cli.variables import parse_extra_vars
-from provision.cli.vault_passwords import vault_from
+from provision.commands.variables import parse_extra_vars
 from provision.errors import DataError, UsageError
 from provision.inventory import Vault
+from provision.invocation.vault_passwords import vault_from
 
 
 @pytest.fixture(autouse=True)

@@ -8,8 +8,8 @@ import click
 import pytest
 
 from provision.cli.app import COMMANDS, cli
-from provision.cli.context import CLUSTER_COMMANDS, Settings
 from provision.cli.output import progress
+from provision.invocation.invocation import CLUSTER_COMMANDS, Invocation
 
 
 def command_paths(group: click.Group, above: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -39,7 +39,11 @@ def parse(path: Sequence[str], options: Sequence[str] = (), after: int = 0) -> c
             command = subcommand
         words = list(options) if depth == after else []
         context = command.make_context(
-            name, words, context, obj=context.obj if context else Settings(), resilient_parsing=True
+            name,
+            words,
+            context,
+            obj=context.obj if context else Invocation(),
+            resilient_parsing=True,
         )
     assert context is not None
     return context
@@ -75,11 +79,11 @@ def test_suggested_commands_contain_the_cluster_option() -> None:
     without_cluster = {"ls", "doc", "doctor", "init", "use", "completion", "test", "rehearse"}
     assert {*CLUSTER_COMMANDS.split("|")} == COMMANDS.keys() - without_cluster
     hint = "`provision docker service ls`, PAGE=two provision deploy example, provision-x"
-    assert Settings(named="demo").with_cluster(hint) == (
+    assert Invocation(named="demo").with_cluster(hint) == (
         "`provision --cluster demo docker service ls`, "
         "PAGE=two provision --cluster demo deploy example, provision-x"
     )
-    assert Settings().with_cluster(hint) == hint
+    assert Invocation().with_cluster(hint) == hint
 
 
 def test_no_color_applies_to_progress_from_other_threads(

@@ -9,10 +9,12 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
-from provision.cli.shape_options import request_from
 from provision.cluster.cluster import requested_declaration
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.project.project_file import FILE, SCHEMA, ProjectFile, read_project_file
+from provision.commands.up import cluster_request
+from provision.commands.up_options import UpOptions
+from provision.invocation.invocation import Invocation
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from tests.declarations import declared
@@ -88,7 +90,9 @@ def test_up_changes_nothing_with_the_file_of_an_existing_cluster(
     # `up` would log in to the servers to read their names.
     file = dataclasses.replace(file, servers=())
     store = ClusterStore(project.parent / "state", "lab")
-    requested = requested_declaration(store, store.read(), request_from({}, file))
+    requested = requested_declaration(
+        store, store.read(), cluster_request(UpOptions(), file, Invocation())
+    )
     assert as_created(requested) == as_created(declaration)
 
 

@@ -46,7 +46,7 @@ def test_a_signal_ends_the_wait_and_not_the_cleanup(place, name):
 def test_other_errors_of_finalizers_are_still_shown():
     result = python(
         "import weakref\n"
-        "from provision.cli.interrupts import deliver_reliably\n"
+        "from provision.interrupts import deliver_reliably\n"
         "deliver_reliably()\n"
         "weakref.finalize(set(), int, 'x')\n"
     )
@@ -56,7 +56,7 @@ def test_other_errors_of_finalizers_are_still_shown():
 def test_the_event_loop_of_a_calling_program_keeps_its_signals():
     result = python(
         "import asyncio, signal\n"
-        "from provision.cli.interrupts import deliver_reliably\n"
+        "from provision.interrupts import deliver_reliably\n"
         "loop = asyncio.new_event_loop()\n"
         "loop.add_signal_handler(signal.SIGTERM, loop.stop)\n"
         "deliver_reliably()\n"

@@ -49,10 +49,8 @@ def command(
     monkeypatch.chdir(tmp_path)
 
     def output_of(work: Callable[..., Any], name: str, *options: str) -> str:
-        module = {"up": "up", "bootstrap": "commands.bootstrap.command"}.get(
-            name, f"commands.{name}"
-        )
-        monkeypatch.setattr(f"provision.cluster.{module}.{name}", work)
+        module = f"{name}.command" if name in ("up", "bootstrap") else name
+        monkeypatch.setattr(f"provision.cluster.commands.{module}.{name}", work)
         run([name, *options])
         text = "".join(capsys.readouterr())
         if not {"-v", "--json"} & set(options):

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from provision import layout
 from provision.access.view import Finding
-from provision.cli import layout
 from provision.cli.app import run
 from provision.cluster.commands.status import CheckStatus, NodeStatus, Status
 from tests.unit.cluster.static_cluster import static_cluster

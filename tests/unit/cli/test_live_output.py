@@ -6,10 +6,10 @@ from provision.errors import EXIT_ABORTED
 from tests.terminal import CTRL_C, on_terminal
 
 PROGRAM = """
-import click, pytest
-from provision.cli.console import open_output
+import pytest
+from provision.invocation.invocation import Invocation
 
-with open_output(click.Context(click.Command("test"))) as output:
+with Invocation().open_output() as output:
     with output.phase("First") as first:
         for title in ("Second", "Third", "Fourth"):
             with output.phase(title) as phase:

@@ -6,17 +6,21 @@ import sys
 import tarfile
 from pathlib import Path
 
+import click
 import pytest
 
-from provision.cli.ansible_cfg import AnsibleSettings
-from provision.cli.testing.scenario_options import find_scenario
+from provision.cli.trial_options import read_play_options
+from provision.galaxy.checkout import Checkout
 from provision.inventory import load_inventory
-from provision.testing.checkout import Checkout
+from provision.invocation.ansible_cfg import AnsibleSettings
+from provision.invocation.invocation import Invocation
 from provision.testing.discovery import find_tests
 from provision.testing.molecule.config import interpolate, read
 from provision.testing.molecule.inventory import ADD_HOSTS
 from provision.testing.molecule.platforms import missing_packages
+from provision.testing.molecule.request import find_scenario
 from provision.testing.molecule.scenario import Scenario
+from provision.testing.request import TrialOptions
 from tests.compat import ansible_venv
 
 DEFAULT = Path("molecule/default")
@@ -132,7 +136,8 @@ def test_a_linked_inventory_keeps_its_tags():
     ],
 )
 def test_the_default_scenario_runs_only_without_a_playbook_or_role(line, expected):
-    assert find_scenario(line.split(), by_default=True)[0] == expected
+    play = read_play_options(click.Context(click.Command("test")), line.split())
+    assert find_scenario(TrialOptions(play=play), Invocation()) == expected
 
 
 @pytest.mark.parametrize(

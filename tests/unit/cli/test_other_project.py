@@ -11,13 +11,14 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
-from provision.cli.context import Settings, settings
+from provision.cli.context import settings
 from provision.cli.up import command as up
 from provision.cluster.project.project_file import FILE, read_project_file, stored_variables
 from provision.cluster.project.project_folders import RECORD, is_same_project, projects_of
 from provision.cluster.project.project_links import linked
 from provision.cluster.project.workspace import workspace
 from provision.errors import UsageError
+from provision.invocation.invocation import Invocation
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from provision.resources import resource
@@ -59,11 +60,17 @@ def create(name: str = "swarm") -> ClusterStore:
     return store
 
 
-def options_of_up(*arguments: str) -> Settings:
+def options_of_up(*arguments: str) -> Invocation:
     """Return the settings of `up`, after it has read the folder's declaration."""
     with up.make_context("up", list(arguments)) as context:
-        assert settings(context).project is not None
+        settings(context).project(context.params)
         return settings(context)
+
+
+def project_of_up(*arguments):
+    """Return what `up` applies of the folder's declaration."""
+    with up.make_context("up", list(arguments)) as context:
+        return settings(context).project(context.params)
 
 
 def remove(*arguments: str) -> None:
@@ -179,7 +186,7 @@ def test_another_project_does_not_replace_the_stored_settings(
     assert run(["up", "--yes", *arguments]) == 2
     assert f"would replace its settings ({setting})" in capsys.readouterr().err
     assert stored_variables(store) == {"consul_log_level": "debug"}
-    assert options_of_up("--cluster", "lab", *arguments).project.exists
+    assert project_of_up("--cluster", "lab", *arguments).exists
 
 
 def test_another_project_does_not_bring_its_roles_unasked(enter: Enter) -> None:
@@ -194,7 +201,7 @@ def test_equal_settings_of_another_project_get_a_warning(enter: Enter, capsys: C
     enter("a", "name: lab")
     create("lab")
     enter("b", "name: lab")
-    assert options_of_up().project.exists
+    assert project_of_up().exists
     assert "belongs to the project in" in capsys.readouterr().err
     with pytest.raises(UsageError, match="would remove"):
         remove()
@@ -206,9 +213,9 @@ def test_a_file_without_a_name_applies_to_the_used_cluster_only_in_its_project(
     enter("a", "nodes: 2")
     create("lab")
     assert run(["use", "lab"]) == 0
-    assert options_of_up().project.shape == {"nodes": 2}
+    assert project_of_up().shape == {"nodes": 2}
     enter("b", "nodes: 1")
-    assert not options_of_up().project.exists
+    assert not project_of_up().exists
     assert f"./{FILE} is not applied, because it has no name" in capsys.readouterr().err
     with pytest.raises(UsageError, match="would remove"):
         remove()
@@ -216,10 +223,10 @@ def test_a_file_without_a_name_applies_to_the_used_cluster_only_in_its_project(
 
 def test_a_file_without_a_name_is_not_ignored_silently(enter: Enter, capsys: Capture) -> None:
     enter("a", "nodes: 2")
-    assert not options_of_up("--cluster", "lab").project.exists
+    assert not project_of_up("--cluster", "lab").exists
     assert "add `name: lab` to apply it" in capsys.readouterr().err
     enter("a", "name: other")
-    assert not options_of_up("--cluster", "lab").project.exists
+    assert not project_of_up("--cluster", "lab").exists
     assert capsys.readouterr().err == ""
 
 

@@ -3,9 +3,9 @@
 import click
 import pytest
 
-from provision.cli.context import Settings
 from provision.cli.output import steps
 from provision.cli.shape_options import shape_options, up_command
+from provision.invocation.invocation import Invocation
 
 
 @pytest.mark.parametrize(
@@ -24,7 +24,7 @@ from provision.cli.shape_options import shape_options, up_command
 def test_a_long_command_has_its_description_on_the_next_line(
     cluster: str, lines: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with click.Context(click.Command("up"), obj=Settings(named=cluster)):
+    with click.Context(click.Command("up"), obj=Invocation(named=cluster)):
         steps([(f"provision ssh {cluster}-node-1", "open a shell on a node")])
     assert capsys.readouterr().out.splitlines() == ["", "next:", *lines]
 

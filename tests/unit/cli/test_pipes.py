@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from provision.cli.testing import pipes
+from provision.commands import pipes
 
 READ_LAST_WORD = "import sys; print(open('/' + sys.argv[-1].partition('/')[2]).read())"
 
@@ -42,8 +42,8 @@ def test_outputs_and_other_words_stay(ends):
 def test_a_dash_for_a_password_file_is_standard_input_also_in_a_child(words):
     script = """
 import sys
-from provision.cli.testing import pipes
-from provision.cli.vault_passwords import password_from
+from provision.commands import pipes
+from provision.invocation.vault_passwords import password_from
 print(password_from("-", "become"), pipes.contents(sys.argv[1:]))
 """
     output = subprocess.check_output([sys.executable, "-c", script, *words], input=b"secret")

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from provision import installed_ansible
-from provision.cli.ansible_cfg import read_settings
-from provision.testing import requirements
+from provision.galaxy import requirements
+from provision.invocation.ansible_cfg import read_settings
 from tests.compat import ansible_venv
 from tests.simulator.fixtures import tools, unformed
 

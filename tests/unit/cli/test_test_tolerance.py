@@ -26,7 +26,7 @@ def project(tmp_path, monkeypatch):
 @pytest.mark.parametrize("image", ["acme/server:12", "geerlingguy/docker-ubuntu2204-ansible"])
 def test_a_role_may_use_the_cron_of_an_image_that_provision_does_not_know(image, tmp_path):
     data = {"platforms": [{"name": "one", "image": image, "pre_build_image": True}]}
-    settings = config.Config(tmp_path / config.FILE, data)
+    settings = config.Config(tmp_path / "molecule.yml", data)
     (only,) = platforms.select(settings, (), [])
     assert platforms.missing_packages(settings, only) == []
     assert "cron" in platforms.doubtful_packages(settings, only)

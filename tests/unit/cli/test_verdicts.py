@@ -1,14 +1,12 @@
 """The verdicts of scenarios without nodes. The differential tests confirm them with Molecule."""
 
 import os
-from unittest.mock import patch
 
 import pytest
 
 from provision.cli.app import run
-from provision.cli.testing import front_end
 from provision.notices import Notice, announce
-from provision.testing import stages
+from provision.testing import stages, trial
 from provision.testing.verdict import Checks
 from tests import forked
 from tests.differential.scenarios import EDITED, SETTINGS, Case, check, play, steps, write_inventory
@@ -62,11 +60,13 @@ def test_the_report_has_the_notices_from_before_and_during_the_test(tmp_path, mo
 
         return call
 
-    for module, name in ((front_end, "read_settings"), (stages, "require_success")):
+    for module, name in ((trial, "read_settings"), (stages, "require_success")):
         monkeypatch.setattr(module, name, announcing(f"from {name}", getattr(module, name)))
     monkeypatch.chdir(Case(0, {"verify": play(check("true"))}).write(tmp_path))
-    with patch.dict(os.environ, PROVISION_DIR=str(tmp_path / "state")):  # The test sets others.
-        assert run(["test", "molecule/default"]) == 0
+    monkeypatch.setenv("PROVISION_DIR", str(tmp_path / "state"))
+    environment = dict(os.environ)
+    assert run(["test", "molecule/default"]) == 0
+    assert os.environ == environment
     page = (tmp_path / "reports/test.html").read_text()
     assert "from read_settings" in page
     assert "from require_success" in page

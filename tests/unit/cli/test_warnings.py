@@ -3,18 +3,15 @@
 from types import SimpleNamespace
 from typing import Any
 
-import click
 import pytest
 from click.testing import CliRunner
 
-from provision.cli.console import open_output
-from provision.cli.context import Settings
 from provision.cli.machine import create as machine_create
+from provision.invocation.invocation import Invocation
 
 
 def test_a_warning_names_the_selected_cluster(capsys: pytest.CaptureFixture[str]) -> None:
-    context = click.Context(click.Command("up"), obj=Settings(named="lab"))
-    with open_output(context) as output, output.phase("Docker") as phase:
+    with Invocation(named="lab").open_output() as output, output.phase("Docker") as phase:
         phase.progress("", "warning: run `provision up`")
     assert "warning: run `provision --cluster lab up`" in capsys.readouterr().out
 

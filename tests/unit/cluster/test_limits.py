@@ -5,6 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from provision.cluster.commands.plan import plan
+from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.inventories import machines
 from provision.cluster.model.declaration import MAX_NODES
 from provision.cluster.model.request import ClusterRequest
@@ -31,7 +32,11 @@ def forbid(monkeypatch, module, name: str) -> None:
 def test_too_many_machines_are_refused_before_they_get_names(tmp_path, inventory, monkeypatch):
     forbid(monkeypatch, machines, "_host_names")
     with pytest.raises(UsageError, match=TOO_MANY):
-        plan(tmp_path, "lab", ClusterRequest(machines=inventory(MAX_NODES + 1)), driver="docker")
+        plan(
+            tmp_path,
+            "lab",
+            UpRequest(ClusterRequest(machines=inventory(MAX_NODES + 1)), driver="docker"),
+        )
 
 
 def test_too_many_servers_are_refused_before_their_variables_are_read(inventory, monkeypatch):
@@ -59,4 +64,4 @@ def test_a_full_subnet_counts_the_machines_of_the_inventory(
 ):
     request = ClusterRequest(machines=inventory(count), subnet=subnet)
     with pytest.raises(UsageError, match=message):
-        plan(tmp_path, "lab", request, driver="docker")
+        plan(tmp_path, "lab", UpRequest(request, driver="docker"))

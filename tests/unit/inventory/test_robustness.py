@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provision.cli.variables import parse_extra_vars
+from provision.commands.variables import parse_extra_vars
 from provision.errors import ProvisionError
 from provision.inventory import Vault, load_inventory, model
 from provision.inventory import script as scripts

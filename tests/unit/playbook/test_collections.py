@@ -9,10 +9,12 @@ import yaml
 
 from provision import __version__
 from provision.cli.app import run
-from provision.cli.testing.runners import AnsibleRunner
+from provision.commands.play_request import PlayRequest
+from provision.galaxy.checkout import Checkout
+from provision.invocation.invocation import Invocation
 from provision.playbook.collections import SHIPPED, Collections
 from provision.resources import resource, shipped_collection
-from provision.testing.checkout import Checkout
+from provision.testing.runners import AnsibleRunner
 from tests.unit.playbook.support import Write
 
 
@@ -101,8 +103,7 @@ def test_ansible_runner_gets_the_collection_after_the_configured_ones(tmp_path, 
     script = '#!/bin/sh\nprintf %s "$ANSIBLE_COLLECTIONS_PATH" >path'
     write("bin/ansible-playbook", script).chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=os.pathsep)
-    common = Mock(passwords=Mock(password=None, become_password=None, vault=None))
-    assert AnsibleRunner(common).check([]) == 0
+    assert AnsibleRunner(Invocation(), Path()).check(PlayRequest()) == 0
     configured, added = Path("path").read_text().split(os.pathsep)
     assert configured == str(tmp_path / "installed")
     assert Path(added, "ansible_collections/provision/cluster").samefile(shipped_collection())

@@ -4,11 +4,10 @@ import json
 import re
 import xml.etree.ElementTree as ET
 
-import click
 import pytest
 
 from provision.cli.app import run
-from provision.cli.context import Settings
+from provision.invocation.invocation import Invocation
 from provision.notices import Notice, announce
 from provision.report.ci_reports import junit_document
 from provision.report.command_output import CommandOutput
@@ -48,20 +47,19 @@ def test_the_page_has_the_notices_of_a_command_and_its_playbooks(verbosity):
 
 
 def test_the_record_has_the_warnings_of_the_command_line():
-    common, record = Settings(), CommandRecord()
-    with click.Context(click.Command("up")):
-        common.warn("before")
-        common.record_in(record)
-        common.warn("after")
+    common, record = Invocation(), CommandRecord()
+    common.warn("before")
+    common.record_in(record)
+    common.warn("after")
     assert record.notices == ["warning: before", "warning: after"]
 
 
 def test_the_page_has_a_notice_that_was_printed_without_an_output(tmp_path, monkeypatch, capsys):
-    def use_requirements(*arguments):
+    def rehearsed_inventory(*arguments):
         announce(Notice.note("installing"))
 
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("provision.cli.play._use_requirements", use_requirements)
+    monkeypatch.setattr("provision.commands.play.rehearsed_inventory", rehearsed_inventory)
     (tmp_path / "site.yml").write_text("- {hosts: localhost, gather_facts: false}")
     assert run(["play", "site.yml", "-i", "localhost,", "--html", "run.html"]) == 0
     assert "note: installing\n" in capsys.readouterr().err

@@ -13,7 +13,7 @@ import pytest
 from jinja2.parser import Parser
 
 import provision
-from provision.cli.variables import parse_extra_vars
+from provision.commands.variables import parse_extra_vars
 from provision.errors import Location, PlaybookError
 from provision.inventory.vault import Vault
 from provision.located import DecryptedText, LocatedStr, trust

@@ -11,7 +11,7 @@ import pytest
 
 from provision.inventory.vault import Vault
 from provision.machines.docker.engine import Engine
-from provision.testing.changes import cache
+from provision.rehearsal.changes import cache
 from tests.integration.cluster.rehearsal import random_changes
 from tests.integration.command_line import provision
 

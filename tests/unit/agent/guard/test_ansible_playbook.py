@@ -6,9 +6,10 @@ import os
 import click
 import pytest
 
-from provision.cli.context import Settings
-from provision.cli.testing.runners import AnsibleRunner
+from provision.cli.trial_options import read_play_options
 from provision.errors import UsageError
+from provision.invocation.invocation import Invocation
+from provision.rehearsal.confined_ansible import ConfinedAnsible
 from provision.testing import left_out
 from provision.testing.verdict import PlaybookRun
 from tests.compat import ansible_venv
@@ -25,14 +26,18 @@ def runner(lab, monkeypatch, request):
     for name in ("ANSIBLE_ASYNC_DIR", "ANSIBLE_REMOTE_TMP"):
         monkeypatch.setenv(name, str(lab.home / name))
     monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
-    common = Settings(named="lab")
-    with click.Context(click.Command("rehearse"), obj=common):
-        yield AnsibleRunner(common, is_rehearsal=True)
+    with (invocation := Invocation(named="lab")).running():
+        yield ConfinedAnsible(invocation, lab.home / "code-quality.json")
+
+
+def request_of(arguments):
+    return read_play_options(click.Context(click.Command("rehearse")), arguments)
 
 
 def play(lab, runner, arguments):
     run = PlaybookRun()
-    assert runner.play(["-i", str(lab.project.open().store.inventory), *arguments], run) == 0
+    request = request_of(["-i", str(lab.project.open().store.inventory), *arguments])
+    assert runner.play(request, run) == 0
     return run
 
 
@@ -124,8 +129,10 @@ def test_only_a_play_that_names_the_controller_changes_it(lab, runner):
 def test_a_strategy_with_connections_of_its_own_is_refused_by_the_check(lab, runner):
     playbook = lab.project.write("site.yml", "- {hosts: all, strategy: mitogen_linear}")
     with pytest.raises(UsageError, match="the strategy mitogen_linear"):
-        runner.check(["-i", "a,", playbook])
-    assert runner.check(["-i", "a,", lab.project.write("site.yml", "- hosts: all")]) == 0
+        runner.check(request_of(["-i", "a,", playbook]))
+    assert (
+        runner.check(request_of(["-i", "a,", lab.project.write("site.yml", "- hosts: all")])) == 0
+    )
 
 
 def test_an_ansible_that_does_not_load_the_guard_is_refused_by_the_check(lab, runner, monkeypatch):
@@ -133,4 +140,4 @@ def test_an_ansible_that_does_not_load_the_guard_is_refused_by_the_check(lab, ru
     (lab.project.folder / "bin/ansible-playbook").chmod(0o755)
     monkeypatch.setenv("PATH", str(lab.project.folder / "bin"), prepend=os.pathsep)
     with pytest.raises(UsageError, match="cannot be kept away"):
-        runner.check(["site.yml"])
+        runner.check(request_of(["site.yml"]))

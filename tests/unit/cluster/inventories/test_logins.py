@@ -11,12 +11,12 @@ import pytest
 from provision.access.agent_nodes import AgentNodes, PasswordRefused, UnreachableNodes
 from provision.access.view import UNREACHABLE
 from provision.cli.app import run
-from provision.cli.command_passwords import CommandPasswords
 from provision.cluster.inventories import passwords
 from provision.cluster.inventories.passwords import Passwords, using
 from provision.cluster.servers import read_servers
 from provision.errors import ProvisionError
 from provision.inventory import Vault
+from provision.invocation.command_passwords import CommandPasswords
 from provision.transport.become import explain
 from provision.transport.login_errors import login_error
 from provision.transport.target import Become, Target

@@ -6,12 +6,12 @@ import os
 import pytest
 
 from provision.cli.app import run
-from provision.cli.isolation import Isolation
 from provision.cluster.commands.throwaway import declare
 from provision.cluster.commands.up.notes import notes
 from provision.cluster.inventories.rehearsal import RealHosts
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import ProjectFile
+from provision.commands.isolation import Isolation
 from provision.errors import TemplateError, Unreachable
 from provision.inventory import load_inventory
 
@@ -182,7 +182,7 @@ def test_callbacks_write_into_the_cluster_only_while_it_has_the_names_of_real_ho
 ):
     monkeypatch.setenv("ANSIBLE_LOG_FOLDER", "real")
     monkeypatch.delenv("ANSIBLE_CALLBACK_TREE_DIR", raising=False)
-    with Isolation(tmp_path, shares_names).for_callbacks():
+    with Isolation(tmp_path, shares_names).for_callbacks().exported():
         assert os.environ["ANSIBLE_LOG_FOLDER"] == (
             f"{tmp_path}/log_plays" if shares_names else "real"
         )

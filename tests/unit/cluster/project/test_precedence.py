@@ -7,12 +7,14 @@ import pytest
 
 from provision.cli.app import run
 from provision.cli.context import settings
-from provision.cli.shape_options import request_from
 from provision.cli.up import command as up
 from provision.cluster.cluster import Cluster, requested_declaration
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import FILE, ProjectFile, read_project_file
 from provision.cluster.steps import playbooks
+from provision.commands.up import cluster_request
+from provision.commands.up_options import UpOptions
+from provision.invocation.invocation import Invocation
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from provision.runner.events import Event, HostFinished
@@ -41,7 +43,9 @@ def test_an_option_wins_over_the_file_the_remembered_value_and_the_default() -> 
     def nodes(*arguments: str) -> int:
         with up.make_context("up", list(arguments)) as context:
             options = {key: context.params[key] for key in ("nodes", "servers", "node_releases")}
-            request = request_from(options, settings(context).project)
+            request = cluster_request(
+                UpOptions(**options), settings(context).project({}), settings(context)
+            )
         store = ClusterStore(Path.cwd(), "swarm")
         return len(requested_declaration(store, store.read(), request).nodes)
 
@@ -64,9 +68,11 @@ def test_no_autolock_wins_over_the_variable_in_the_file_and_the_remembered_one(
     if is_in_folder:
         Path(FILE).write_text("variables: {swarm_autolock: true}")
     project = read_project_file(Path.cwd())
-    assert request_from({"autolock": None}, project).autolock is (is_in_folder or None)
+    assert cluster_request(UpOptions(autolock=None), project, Invocation()).autolock is (
+        is_in_folder or None
+    )
 
-    request = request_from({"autolock": False}, project)
+    request = cluster_request(UpOptions(autolock=False), project, Invocation())
     with cluster.store.lock():
         cluster.declaration = requested_declaration(cluster.store, cluster.store.read(), request)
         cluster.save()
@@ -77,8 +83,14 @@ def test_no_autolock_wins_over_the_variable_in_the_file_and_the_remembered_one(
 def test_secure_consul_wins_over_the_variable_in_the_file() -> None:
     Path(FILE).write_text("variables: {consul_secure: false}")
     project = read_project_file(Path.cwd())
-    assert request_from({"insecure_consul": None}, project).insecure_consul is True
-    assert request_from({"insecure_consul": False}, project).insecure_consul is False
+    assert (
+        cluster_request(UpOptions(insecure_consul=None), project, Invocation()).insecure_consul
+        is True
+    )
+    assert (
+        cluster_request(UpOptions(insecure_consul=False), project, Invocation()).insecure_consul
+        is False
+    )
     assert "consul_secure" not in project.variables
 
 

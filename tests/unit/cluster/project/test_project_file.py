@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from provision.cluster.commands.plan import plan
+from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.model.declaration import MAX_NODES
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.project.project_file import FILE, SCHEMA, read_project_file, stored_variables
@@ -119,7 +120,7 @@ def test_plan_refuses_nodes_that_cannot_have_an_address(
     tmp_path: Path, options: dict[str, Any], message: str, hint: str
 ) -> None:
     with pytest.raises(UsageError, match=message) as caught:
-        plan(tmp_path, "lab", ClusterRequest(**options), driver="docker")
+        plan(tmp_path, "lab", UpRequest(ClusterRequest(**options), driver="docker"))
     assert hint in caught.value.hint
 
 

@@ -11,6 +11,7 @@ import pytest
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.machine.create import MachineOptions, create
 from provision.cluster.commands.plan import plan
+from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.servers import read_servers, require_free
@@ -179,7 +180,9 @@ def test_a_named_destination_is_kept_as_written() -> None:
 
 
 def test_plan_names_a_new_server_that_up_would_refuse(tmp_path: Path) -> None:
-    result = plan(tmp_path, "lab", ClusterRequest(named=read_servers(["db=127.0.0.1:1"])))
+    result = plan(
+        tmp_path, "lab", UpRequest(ClusterRequest(named=read_servers(["db=127.0.0.1:1"])))
+    )
     assert "no SSH server at 127.0.0.1:1" in result.failures["db"].message
 
 

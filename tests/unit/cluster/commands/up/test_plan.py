@@ -6,6 +6,7 @@ import pytest
 from provision.cli.app import run
 from provision.cluster.commands import plan as planning
 from provision.cluster.commands.up.changes import compare
+from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.model.request import ClusterRequest, apply
@@ -128,7 +129,7 @@ def test_a_plan_lists_switches_that_the_inventory_does_not_have_yet(
     declaration = declared(nodes=1, managers=1, insecure_consul=True)
     static_cluster(tmp_path, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)}, declaration)
     # The static driver knows no such machine, so the plan contacts no node.
-    result = planning.plan(tmp_path, "lab", ClusterRequest(**settings))
+    result = planning.plan(tmp_path, "lab", UpRequest(ClusterRequest(**settings)))
     updates = [c.details for c in result.changes if c.verb == "update"]
     assert updates == ([expected] if expected else [])
 
@@ -162,7 +163,7 @@ def test_a_plan_hides_values_that_may_be_secret(tmp_path: Path) -> None:
         "consul_gossip_key": "hunter2",
         "own": "hunter2",
     }
-    result = planning.plan(tmp_path, "lab", ClusterRequest(), variables=variables)
+    result = planning.plan(tmp_path, "lab", UpRequest(ClusterRequest(), variables=variables))
     assert result.variables == {
         "docker_log_max_size": (None, "20m"),
         "docker_repository_url": (None, "(hidden)"),
