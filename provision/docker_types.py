@@ -131,10 +131,10 @@ class EndpointSpec(TypedDict, total=False):
 
 
 class ServiceSpec(TypedDict, total=False):
-    Name: str
+    Name: Required[str]
     Labels: dict[str, str] | None
-    TaskTemplate: TaskSpec
-    Mode: Mode
+    TaskTemplate: Required[TaskSpec]
+    Mode: Required[Mode]
     UpdateConfig: UpdateConfig
     RollbackConfig: UpdateConfig
     EndpointSpec: EndpointSpec
@@ -160,7 +160,7 @@ class Version(TypedDict, total=False):
 class Service(TypedDict, total=False):
     """An entry of the Engine's ``/services``."""
 
-    ID: str
+    ID: Required[str]
     Version: Version
     CreatedAt: str
     UpdatedAt: str
@@ -200,14 +200,14 @@ class TaskNetwork(TypedDict, total=False):
 class Task(TypedDict, total=False):
     """An entry of the Engine's ``/tasks``. A network attachment has no ``ServiceID``."""
 
-    ID: str
-    CreatedAt: str
+    ID: Required[str]
+    CreatedAt: Required[str]
     UpdatedAt: str
-    Spec: TaskSpec
+    Spec: Required[TaskSpec]
     ServiceID: str
     Slot: int
     NodeID: str
-    DesiredState: str
+    DesiredState: Required[str]
     Status: Required[TaskStatus]
     NetworksAttachments: list[TaskNetwork] | None
 

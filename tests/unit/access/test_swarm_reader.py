@@ -153,6 +153,7 @@ def test_unusual_rows_arrive_unchanged(kind, row):
             [SERVICE | {"Spec": SPEC | {"Labels": {"a\x1b": ["secret"]}}}],
             r"[0].Spec.Labels['a\x1b'] is not a string",
         ),
+        ("services", [SERVICE | {"Spec": {"Name": "web"}}], "[0].Spec.TaskTemplate is missing"),
         ("tasks", [TASK | {"Status": None}], "[0].Status is not an object"),
         ("tasks", [TASK | {"Status": {}}], "[0].Status.State is missing"),
         ("tasks", [TASK | {"Slot": "1"}], "[0].Slot is not an integer"),

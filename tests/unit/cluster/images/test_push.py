@@ -248,7 +248,8 @@ def test_new_nodes_get_the_images_that_services_need_and_no_registry_has(
     manager = lab.engines["m1"]
     info = {"Swarm": {"LocalNodeState": "active", "ControlAvailable": True}}
     manager.answers["GET", "/info"] = (200, info)
-    manager.answers["GET", "/services"] = (200, [{"Spec": {"TaskTemplate": task}}])
+    spec = {"Name": "web", "TaskTemplate": task, "Mode": {}}
+    manager.answers["GET", "/services"] = (200, [{"ID": "s1", "Spec": spec}])
     entry = {"Spec": {"Role": "manager"}, "Status": {}}
     nodes = [{"ID": name, "Description": {"Hostname": name}, **entry} for name in lab.engines]
     manager.answers["GET", "/nodes"] = (200, nodes)

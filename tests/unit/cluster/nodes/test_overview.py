@@ -22,13 +22,14 @@ def member(identity: str, name: str, **fields: Any) -> dict[str, Any]:
 
 
 def task(node: str, state: str = "running") -> dict[str, Any]:
-    return {"NodeID": node, "ServiceID": "s1", "Status": {"State": state}}
+    row = {"ID": "t", "CreatedAt": "", "Spec": {}, "DesiredState": "running"}
+    return {**row, "NodeID": node, "ServiceID": "s1", "Status": {"State": state}}
 
 
 RESPONSES: dict[str, Any] = {
     "/info": {"Swarm": {"LocalNodeState": "active", "ControlAvailable": True}},
     "/nodes": [member("id1", "n1", ManagerStatus={"Leader": True}), member("id2", "n2")],
-    "/services": [{"ID": "s1", "Spec": {"Name": "web"}}],
+    "/services": [{"ID": "s1", "Spec": {"Name": "web", "TaskTemplate": {}, "Mode": {}}}],
     "/tasks": [task("id1"), task("id2"), task("id2"), task("id1", "failed"), task("unknown")],
     "/v1/status/leader": '"10.0.0.1:8300"',
 }

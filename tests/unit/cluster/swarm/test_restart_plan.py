@@ -135,6 +135,7 @@ def task(slot: int, node: str, state: str, error: str = "") -> dict[str, Any]:
     return {
         "ID": f"{slot}{node}",
         "CreatedAt": "1" if node == "a" else "2",
+        "Spec": {},
         "ServiceID": "s1",
         "Slot": slot,
         "NodeID": node,
