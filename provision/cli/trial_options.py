@@ -18,6 +18,7 @@ from provision.cli.play import play_options
 from provision.errors import UsageError
 lazy from provision.commands.play_request import PlayRequest
 lazy from provision.commands.up_options import UpOptions
+lazy from provision.invocation.vault_passwords import vault_from
 lazy from provision.machines.releases import release
 lazy from provision.testing.request import TrialOptions
 
@@ -103,7 +104,9 @@ def read_options(
     """Return the values of a command's options, and let its `up` ask on this terminal."""
     settings(ctx).prompt, settings(ctx).show_plan = terminal_prompt(), show
     up = _with_releases(UpOptions(**_parse(ctx, _UP_GRAMMAR, up_words.split())), nodes, releases)
-    play = read_play_options(ctx, arguments)
+    play, passwords = read_play_options(ctx, arguments), settings(ctx).passwords
+    vault_options = (play.vault_files, play.vault_ids, play.ask_vault_pass)
+    passwords.vault = passwords.vault or vault_from(*vault_options)
     return TrialOptions(
         play=replace(play, extra_vars=(*play.extra_vars, *extra_vars)),
         up=replace(up, no_install=up.no_install or plain, extra_vars=(*up.extra_vars, *extra_vars)),

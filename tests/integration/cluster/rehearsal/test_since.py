@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 
+from provision import api
 from provision.inventory.vault import Vault
 from provision.machines.docker.engine import Engine
 from provision.rehearsal.changes import cache
@@ -115,8 +116,23 @@ def test_a_revision_that_works_only_on_top_of_the_old_one_fails(repository):
     repository.tasks({"file": {"path": "/srv/shop", "state": "directory"}})
     repository.commit()
     repository.tasks(copy("/srv/shop/page", "new"))
-    assert "works only on top of HEAD" in repository.rehearse(expect=2)
+    output = repository.rehearse(expect=2)
+    assert "works only on top of HEAD" in output
+    assert output.count("✓ Machines") == 3  # Both workers show their progress.
     assert repository.changes() == {("web1", "+ file /srv/shop/page")}
+
+
+def test_a_program_measures_an_edit_with_absolute_paths(repository, monkeypatch):
+    repository.tasks(copy("/etc/motd", "old {{ name }}\n"))
+    repository.commit()
+    repository.tasks(copy("/etc/motd", "new {{ name }}\n"))
+    monkeypatch.chdir(repository.folder)
+    monkeypatch.setenv("XDG_CACHE_HOME", repository.environment["XDG_CACHE_HOME"])
+    playbook, hosts = repository.folder / "site.yml", repository.folder / "hosts"
+    result = api.rehearse(playbook, inventory=hosts, since="HEAD", variables={"name": "shop"})
+    assert result.summary.startswith(f"{playbook} passed")
+    assert result.changes == json.loads((repository.folder / "reports/changes.json").read_text())
+    assert repository.changes() == {("web1", "~ file /etc/motd")}
 
 
 def test_no_format_has_a_secret_of_either_revision(repository, tmp_path):
