@@ -4,6 +4,7 @@ import json
 import re
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -14,6 +15,7 @@ from provision.access.view import Answer, ClusterView, Node
 from provision.cli import app
 from provision.cluster.commands import verify as operation
 from provision.cluster.commands.status import NodeStatus
+from provision.commands.verify import VerifyRequest
 from provision.inventory.sources import load_inventory
 from tests.github_runner import obeyed
 from tests.unit.verify.test_own_tests import PASSING
@@ -55,13 +57,16 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFi
     return run_source
 
 
-def test_group_adds_all_nodes_to_groups_for_one_run(run: Run) -> None:
+def test_group_adds_all_nodes_to_groups_for_one_run(run: Run, monkeypatch) -> None:
     source = """
 testinfra_hosts = ["web"]
 def test_a(host):
     assert host.ansible.get_variables()["group_names"] == ["all", "db", "web"]
 """
-    code, output = run(source, "tests", "--group", "web", "--group", "db")
+    with monkeypatch.context() as patch:  # Only a trial has groups.
+        grouped = partial(VerifyRequest, groups=("web", "db"))
+        patch.setattr("provision.commands.verify.VerifyRequest", grouped)
+        code, output = run(source, "tests")
     assert code == 0 and "1 check passed" in output and "warning" not in output
     code, output = run(source)
     assert code == 2 and "'web' is no node or group" in output
@@ -71,11 +76,6 @@ def test_the_page_groups_own_tests_under_an_unreachable_node(run: Run, monkeypat
     monkeypatch.setattr("provision.cluster.nodes.listing.overview", lambda *arguments: [])
     run("def test_a(host): host.run('true')\n", "tests", "--html", "page.html")
     assert "Affects web: a" in Path("page.html").read_text()
-
-
-def test_group_refuses_a_pattern(run: Run) -> None:
-    code, output = run(PASSING, "tests", "--group", "web,db")
-    assert code != 0 and "cannot add the nodes to the group 'web,db'" in output
 
 
 def test_captured_output_is_no_workflow_command(run: Run, monkeypatch, capfd) -> None:

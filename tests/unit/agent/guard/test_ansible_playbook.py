@@ -31,7 +31,8 @@ def runner(lab, monkeypatch, request):
 
 
 def request_of(arguments):
-    return read_play_options(click.Context(click.Command("rehearse")), arguments)
+    program = click.Context(click.Command("provision"))
+    return read_play_options(click.Context(click.Command("rehearse"), program), arguments)
 
 
 def play(lab, runner, arguments):
