@@ -69,17 +69,17 @@ class LongForm:
     def __init__(
         self,
         variables: Mapping[str, str],
-        warnings: list[str] | None = None,
-        mistakes: Mistakes | None = None,
-        confidential: Confidential | None = None,
-        reading: Reading = Reading.STACK,
+        warnings: list[str],
+        mistakes: Mistakes,
+        confidential: Confidential,
+        reading: Reading,
     ) -> None:
         self._reading = reading
-        self._confidential = confidential or Confidential()
+        self._confidential = confidential
         self.env_reading: str | None = None
-        self._mistakes = mistakes or Mistakes(stops=True)
+        self._mistakes = mistakes
         self._variables = variables
-        self._warnings = [] if warnings is None else warnings
+        self._warnings = warnings
 
     def expand(self, part: str, data: Any, source: Source) -> Any:
         """Return a part, such as ``services``, in its long form. Raises DataError."""

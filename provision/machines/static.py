@@ -27,7 +27,6 @@ from provision.machines.driver import (
 from provision.machines.migrations.state import add_destination
 from provision.machines.places import SERVERS_FILE
 from provision.machines.server_options import (
-    MACHINE_OPTIONS,
     FoundServer,
     find_server,
     route,
@@ -39,8 +38,6 @@ from provision.machines.state import load_endpoint
 from provision.machines.store import rename_hint
 from provision.notices import Notice
 from provision.threads import ThreadPool
-
-__all__ = ["MACHINE_OPTIONS", "StaticDriver"]
 
 _NOT_CREATED = "provision did not create this server, so it does not {verb}"
 

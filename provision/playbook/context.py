@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from provision.errors import DataError, Location, PlaybookError, TemplateError
-from provision.installed_ansible import NEWEST_FOLLOWED, followed_version, version_fields
+from provision.installed_ansible import followed_version
 from provision.located import LocatedDict, LocatedStr, load_yaml, location_of
 from provision.playbook.catalog import Catalog
 from provision.playbook.errors import ErrorCollector
@@ -18,9 +18,6 @@ from provision.templating import Templar
 
 ReadYaml = Callable[[Path], Any]
 """Reads a YAML file or raises DataError. The runner passes one that also decrypts vault files."""
-
-ANSIBLE_VERSION = version_fields(*NEWEST_FOLLOWED)
-"""The variable ``ansible_version`` if no ansible-core is installed."""
 
 
 class TaskListContext(NamedTuple):

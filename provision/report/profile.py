@@ -24,7 +24,6 @@ from provision.runner.events import (
 
 MAX_TABLE_ROWS = 20
 """The number of tasks in the table."""
-SUFFIXES = (".json", ".html")
 _HEAD = f"{'seconds':>9}  {'share':>5}"
 
 

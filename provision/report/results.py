@@ -77,7 +77,7 @@ def failure_message(result: Mapping[str, Any]) -> str:
     return f"exit status {rc}" if rc not in (None, 0) else "failed without a message"
 
 
-def details(result: Mapping[str, Any], verbosity: int = 0) -> list[str]:
+def details(result: Mapping[str, Any]) -> list[str]:
     """Return the other fields of a failed result as indented lines."""
     lines: list[str] = []
     reason = message(result)
@@ -85,14 +85,14 @@ def details(result: Mapping[str, Any], verbosity: int = 0) -> list[str]:
         value = result.get(key)
         if value in (None, "", [], {}) or (isinstance(value, str) and value.strip() == reason):
             continue
-        if key == "exception" and verbosity < _TRACEBACKS:
+        if key == "exception":
             value = "use -vvv to see the traceback"
-        lines += _entry(key, value, verbosity)
+        lines += _entry(key, value, verbosity=0)
     for key in _other_fields(result):
         value = result[key]
-        if value == reason or (verbosity == 0 and isinstance(value, (dict, list))):
+        if value == reason or isinstance(value, (dict, list)):
             continue
-        lines += _entry(str(key), value, verbosity)
+        lines += _entry(str(key), value, verbosity=0)
     return lines
 
 

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from provision import processes
-from provision.processes import GRACE, MAX_FOLDER_LENGTH, Child, private_path, stop
+from provision.processes import Child, private_path, stop
 
-__all__ = ["GRACE", "MAX_FOLDER_LENGTH", "Child", "private_path", "start", "stop"]
+__all__ = ["Child", "private_path", "start", "stop"]
 
 
 def start(argv: Sequence[str], **streams: Any) -> Child:

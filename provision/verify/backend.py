@@ -37,7 +37,16 @@ class NodeBackend(BaseBackend):  # type: ignore[misc]
         self.ssh_config = str(ssh_config) if ssh_config else None
 
     def run(self, command: str, *args: str, **kwargs: Any) -> Any:
-        return self._run(self.get_command(command, *args), "")
+        command = self.get_command(command, *args)
+        access = self._view.access
+        answer = access.run(self.hostname, command)
+        # The command itself can exit with this status, too.
+        if answer.rc == UNREACHABLE and access.run(self.hostname, "true").rc == UNREACHABLE:
+            finding = Finding(self.hostname, "cannot be reached", answer.stderr, unreachable=True)
+            error = Unreachable(str(finding))
+            vars(error).update(findings=[finding])  # The result of the test keeps them.
+            raise error
+        return self.result(answer.rc, self.encode(command), answer.stdout, answer.stderr)
 
     def get_variables(self) -> dict[str, Any]:
         """Return the node's inventory variables."""
@@ -53,14 +62,3 @@ class NodeBackend(BaseBackend):  # type: ignore[misc]
     def encode(self, data: str) -> bytes:
         # This reverses how the agent decodes output, so binary files keep their bytes.
         return data.encode("utf-8", "surrogateescape")
-
-    def _run(self, command: str, stdin: str) -> Any:
-        access = self._view.access
-        answer = access.run(self.hostname, command, stdin)
-        # The command itself can exit with this status, too.
-        if answer.rc == UNREACHABLE and access.run(self.hostname, "true").rc == UNREACHABLE:
-            finding = Finding(self.hostname, "cannot be reached", answer.stderr, unreachable=True)
-            error = Unreachable(str(finding))
-            vars(error).update(findings=[finding])  # The result of the test keeps them.
-            raise error
-        return self.result(answer.rc, self.encode(command), answer.stdout, answer.stderr)

@@ -52,6 +52,7 @@ def test_the_vagrantfile_is_valid_with_the_drivers_settings(tmp_path: Path, prov
     """VirtualBox is not installed, but Vagrant can validate its settings without it."""
     spec = MachineSpec("lab-node-1", 1, 1, 512, disk=20)
     of_inventory = MachineSpec("Web_1", 101, 2, 768, host_name="web-1")
+    source = "provision/debian-bookworm", None
     shape = {
         "cluster": "lab",
         "provider": provider,
@@ -62,8 +63,8 @@ def test_the_vagrantfile_is_valid_with_the_drivers_settings(tmp_path: Path, prov
         "private_key": str(tmp_path / "id_ed25519"),
         "libvirt": {"driver": "qemu", "kernel": "/vmlinuz", "initrd": "/initrd", "cmdline": "ro"},
         "machines": [
-            machine_entry(spec, "192.168.56.0/24", tmp_path / "console"),
-            machine_entry(of_inventory, "192.168.56.0/24", tmp_path / "web", instance="lab.Web_1"),
+            machine_entry(spec, "192.168.56.0/24", tmp_path / "console", source, spec.name),
+            machine_entry(of_inventory, "192.168.56.0/24", tmp_path / "web", source, "lab.Web_1"),
         ],
     }
     file = tmp_path / "shape.json"

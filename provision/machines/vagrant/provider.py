@@ -16,8 +16,6 @@ from provision.machines.vagrant.programs import output_of, run, run_checked, suc
 from provision.machines.vagrant.shape import mark, network_names
 from provision.machines.vagrant.work import vagrant_without_machines
 
-PROVIDERS = ("virtualbox", "libvirt", "docker")
-
 _URI = "qemu:///system"
 _POOL = "default"
 

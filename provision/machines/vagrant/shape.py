@@ -21,12 +21,7 @@ from provision.errors import DataError, Location
 from provision.machines import subnets
 from provision.machines.driver import ClusterSpec, MachineSpec
 from provision.machines.places import VAGRANT_FOLDER
-from provision.machines.releases import DEFAULT_RELEASE
-from provision.machines.vagrant import image as vagrant_image
-from provision.machines.vagrant.networks import pick_subnets as pick_subnets
 from provision.resources import resource
-
-DEFAULT_BOX = f"provision/debian-{DEFAULT_RELEASE}"
 
 
 class ShapeFolder:
@@ -138,19 +133,19 @@ def machine_entry(
     spec: MachineSpec,
     subnet: str,
     console: Path,
-    source: tuple[str, str | None] | None = None,
-    instance: str = "",
+    source: tuple[str, str | None],
+    instance: str,
 ) -> dict[str, Any]:
     """Return the settings of one machine for the Vagrantfile.
 
     Parameters:
-        source: name and URL of its box; by default those of ``box_of``.
-        instance: its name in Vagrant and in the hypervisor; by default that of the node.
+        source: name and URL of its box.
+        instance: its name in Vagrant and in the hypervisor.
     """
-    box, url = source or box_of(spec.image)
+    box, url = source
     return {
         "name": spec.name,
-        "instance": instance or spec.name,
+        "instance": instance,
         "host_name": spec.host_name or None,
         "index": spec.index,
         "cpus": int(spec.cpus),
@@ -167,13 +162,3 @@ def spec_of(entry: Mapping[str, Any]) -> MachineSpec:
     """Return the names, CPUs and memory in a machine's settings."""
     name, host_name = entry["name"], entry.get("host_name") or ""
     return MachineSpec(name, entry["index"], entry["cpus"], entry["memory"], host_name=host_name)
-
-
-def box_of(image: str | None) -> tuple[str, str | None]:
-    """Return a box's name and, if it is a local file, its URL.
-
-    Raises:
-        UsageError: the image cannot be used.
-    """
-    source = vagrant_image.parse(image)
-    return source.box, source.path.as_uri() if source.kind == "box" and source.path else None

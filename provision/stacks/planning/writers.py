@@ -160,7 +160,7 @@ def in_the_way(
     specs: Mapping[str, ServiceSpec],
     leaving: Collection[str],
     named: Collection[str],
-    nodes: Collection[str] | None = None,
+    nodes: Collection[str],
 ) -> list[str]:
     """Return the services that have to stop before a service may write to their data.
 
@@ -168,7 +168,7 @@ def in_the_way(
         specs: all wanted services.
         leaving: the services that the plan removes.
         named: further services that the files know, such as those of other profiles.
-        nodes: where the service can start, if that is known.
+        nodes: where the service can start.
 
     Raises:
         UsageError: a service or container that the files do not name would keep writing.
@@ -223,14 +223,12 @@ def _can_reach_same_files(
     spec: ServiceSpec,
     old: ServiceSpec,
     common: list[str],
-    nodes: Collection[str] | None,
+    nodes: Collection[str],
 ) -> bool:
     """Return whether some common data is on a network, or both services can run on one node."""
     local_data = homes.data_of(spec, disposable=True)
     if any(source not in local_data for source in common):
         return True
-    if nodes is None:
-        nodes = allowed(snapshot.layout, spec)
     return not possible_nodes(snapshot, old).isdisjoint(nodes)
 
 
@@ -268,13 +266,13 @@ def _second_writer(
 
 
 def _refuse_plain_containers(
-    snapshot: StackSnapshot, spec: ServiceSpec, data: set[str], nodes: Collection[str] | None
+    snapshot: StackSnapshot, spec: ServiceSpec, data: set[str], nodes: Collection[str]
 ) -> None:
     """Raise UsageError if a running container that belongs to no service writes to some data."""
     for writer in snapshot.containers:
         if writer.service or not writer.is_running:
             continue
-        if nodes is not None and writer.node not in nodes:
+        if writer.node not in nodes:
             continue
         common = sorted(data.intersection(writer.sources.values()))
         contested = [source for source in common if not shares(spec, source)]

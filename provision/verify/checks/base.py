@@ -13,9 +13,7 @@ from provision.access.repairs import Repair
 from provision.access.view import (
     CLUSTER,
     CONNECTION_REFUSED,
-    HTTP_TIMEOUT,
     NO_CONSUL_LEADER,
-    NO_SWARM_LEADER,
     TIMED_OUT,
     UNREACHABLE,
     Answer,
@@ -25,16 +23,13 @@ from provision.access.view import (
     HttpResponse,
     NoAnswer,
     Node,
-    Nodes,
 )
 from provision.verify.checks import leaders
 
 __all__ = [
     "CLUSTER",
     "CONNECTION_REFUSED",
-    "HTTP_TIMEOUT",
     "NO_CONSUL_LEADER",
-    "NO_SWARM_LEADER",
     "TIMED_OUT",
     "UNREACHABLE",
     "Answer",
@@ -45,8 +40,6 @@ __all__ = [
     "HttpResponse",
     "NoAnswer",
     "Node",
-    "Nodes",
-    "Repair",
     "check",
 ]
 

@@ -7,8 +7,6 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 
 PART_NAMES = {"consul": "the Consul cluster", "swarm": "the swarm"}
 
-CONSUL_CONFIG = "/etc/consul.d/consul.hcl"
-
 
 def is_consul_unformed(view: ClusterView) -> bool:
     """Return whether all declared Consul servers answer, and none runs an agent or has its data."""

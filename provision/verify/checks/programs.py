@@ -17,7 +17,6 @@ from provision.verify.checks import consul_api, deliberate, start_errors
 from provision.verify.checks.base import check
 from provision.verify.checks.deliberate import AREAS
 
-MIN_FREE_MIB = snapshot.MIN_FREE_MIB
 PARTS: dict[str, snapshot.Part] = {"docker": "dockerd", "consul": "consul_agent"}
 
 _FULL_MIB = 16
@@ -212,7 +211,7 @@ def started(view: ClusterView) -> Iterator[Finding]:
 
 @check(
     "machine.disk",
-    f"the disks of the system, Docker and Consul have {MIN_FREE_MIB} MiB free",
+    f"the disks of the system, Docker and Consul have {snapshot.MIN_FREE_MIB} MiB free",
     repair=repairs.READ_LOGS,
 )
 def disk(view: ClusterView) -> Iterator[Finding]:

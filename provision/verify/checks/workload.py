@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from provision.access.swarm import answering_manager, members, name_of_host
+from provision.access.swarm import members, name_of_host
 from provision.access.swarm_reader import SwarmReader
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.docker.engine_api import segment
@@ -170,22 +170,19 @@ class Workload:
             if task.is_running and task.node_id in names
         }
 
-    def unreached(
-        self, view: ClusterView, node: Node, tasks: Mapping[str, Task] | None = None
-    ) -> list[Finding]:
+    def unreached(self, view: ClusterView, node: Node, tasks: Mapping[str, Task]) -> list[Finding]:
         """Return findings if a node has no task, or if its task cannot fetch from its peers.
 
         Parameters:
-            tasks: the result of ``tasks``, if it is known.
+            tasks: the result of ``tasks``.
         """
+        if node.name not in tasks:
+            return [NoTask(node.name, NO_TASK)]
+        running = [other for other in view.working if other.name in tasks]
+        # The only task of a cluster asks itself.
+        others = peers(view, node, running) or [node]
+        names = [tasks[other.name].name for other in others]
         try:
-            tasks = self.tasks(view, answering_manager(view)) if tasks is None else tasks
-            if node.name not in tasks:
-                return [NoTask(node.name, NO_TASK)]
-            running = [other for other in view.working if other.name in tasks]
-            # The only task of a cluster asks itself.
-            others = peers(view, node, running) or [node]
-            names = [tasks[other.name].name for other in others]
             lines = _execute(view, node, tasks[node.name].container, _PEER_SCRIPT, *names)
         except NoAnswer as error:
             return [error.finding]

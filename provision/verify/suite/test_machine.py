@@ -20,7 +20,6 @@ MAX_CLOCK_SKEW = 5.0
 A larger skew indicates a broken clock, even if Raft and TLS tolerate it.
 """
 
-MIN_FREE_MIB = programs.MIN_FREE_MIB
 
 CLUSTER_UNITS = (
     *("certificate-expiry.", "consul.", "containerd.", "dnsmasq.", "docker.", "metrics-gate."),

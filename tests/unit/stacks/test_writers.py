@@ -3,6 +3,7 @@
 import pytest
 
 from provision.access.usage import Usage
+from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
 from provision.stacks.planning import writers
 from provision.stacks.planning.renames import find_renames
@@ -56,6 +57,7 @@ def outcome(swarm, service, *others, leaving=(), named=(), nodes=None):
     """Return how a plan deals with the other writers of a service's data."""
     plan = swarm.plan()
     specs = {spec["Name"]: spec for spec in (service, *others)}
+    nodes = allowed(plan.snapshot.layout, service) if nodes is None else nodes
     try:
         stopping = writers.in_the_way(plan, service, specs, leaving, named, nodes)
     except UsageError as error:

@@ -13,7 +13,6 @@ from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, 
 from provision.cluster.model.request import ClusterRequest, apply
 from provision.errors import UsageError
 from provision.machines.migrations.shape import to_declaration, to_shape
-from provision.machines.vagrant.shape import box_of
 
 
 def lab(present: Declaration | None = None, /, **values: Any) -> Declaration:
@@ -164,11 +163,6 @@ def test_individual_and_new_nodes_may_have_another_release() -> None:
     grown = lab(lab(node_releases={"2": "13"}), nodes=5, release="12", node_releases={"5": "13"})
     assert images(grown) == [None, "trixie", None, "bookworm", "trixie"]
     assert lab(grown, nodes=5, release="12") == grown
-
-
-def test_a_vm_of_a_release_is_made_from_debians_box() -> None:
-    assert box_of("trixie") == ("provision/debian-trixie", None)
-    assert box_of("generic/debian12") == ("generic/debian12", None)
 
 
 def test_a_replaced_node_may_have_another_release() -> None:

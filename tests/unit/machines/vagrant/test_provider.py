@@ -11,6 +11,8 @@ from provision.machines.vagrant import networks, virtualbox
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant import shape as vagrant_shape
 from provision.machines.vagrant.command import clean, failure
+from provision.machines.vagrant.image import parse as parse_image
+from provision.machines.vagrant.networks import pick_subnets
 from tests.unit.machines.fake_vagrant import Fakes
 
 INTERFACES = """\
@@ -114,7 +116,7 @@ def test_a_network_that_another_vm_uses_is_not_removed(manage: Fakes, tmp_path: 
 
 
 def subnet(folder: Path, requested: str | None = None) -> str:
-    return vagrant_shape.pick_subnets(cluster(folder, requested), "virtualbox")[0]
+    return pick_subnets(cluster(folder, requested), "virtualbox")[0]
 
 
 def test_subnets_avoid_routes_and_idle_host_only_networks(
@@ -195,13 +197,14 @@ def test_kvm_blocks_virtualbox_if_it_takes_the_cpu_when_it_is_loaded(
 def test_the_name_of_a_box_depends_on_its_content(tmp_path: Path) -> None:
     file = tmp_path / "bookworm.box"
     with pytest.raises(UsageError, match="the box"):
-        vagrant_shape.box_of(str(file))
+        parse_image(str(file))
     file.write_text("one")
-    first, url = vagrant_shape.box_of(str(file))
+    first = parse_image(str(file))
     file.write_text("another")
-    assert url == f"file://{file}"
-    assert vagrant_shape.box_of(str(file))[0] != first
-    assert vagrant_shape.box_of("generic/debian12") == ("generic/debian12", None)
+    assert first.path == file
+    assert parse_image(str(file)).box != first.box
+    assert parse_image("generic/debian12").box == "generic/debian12"
+    assert parse_image("trixie").box == "provision/debian-trixie"
 
 
 def test_color_codes_and_overwritten_progress_are_removed_from_a_line() -> None:
