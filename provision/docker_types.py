@@ -285,6 +285,11 @@ def update_configs(spec: ServiceSpec) -> list[UpdateConfig]:
     return [spec.get("UpdateConfig", {}), spec.get("RollbackConfig", {})]
 
 
+def starts_first(spec: ServiceSpec) -> bool:
+    """Return whether an update starts a service's new task before it stops the old one."""
+    return spec.get("UpdateConfig", {}).get("Order") == "start-first"
+
+
 def restart_condition(spec: ServiceSpec) -> str:
     """Return ``any``, ``on-failure`` or ``none``, or "" if the Spec names no condition."""
     return spec["TaskTemplate"].get("RestartPolicy", {}).get("Condition", "")

@@ -29,7 +29,7 @@ def was_stopped(view: ClusterView, task: Task) -> bool | None:
 
 def failed_when_stopped(view: ClusterView, task: Task) -> bool:
     """Return whether a task has failed only because it was stopped, as maintenance does."""
-    if "unhealthy" in (task["Status"].get("Err") or ""):  # Swarm stops such a task itself.
+    if "unhealthy" in task["Status"].get("Err", ""):  # Swarm stops such a task itself.
         return False
     return bool(_was_told_to_stop(view, task))
 
@@ -50,7 +50,7 @@ def crashes(history: Sequence[Task], now: float) -> list[Task]:
     current, *earlier = history
 
     def is_crash(task: Task) -> bool:
-        error = task["Status"].get("Err") or ""
+        error = task["Status"].get("Err", "")
         return task["Spec"] == current["Spec"] and bool(re.search("non-zero exit|unhealthy", error))
 
     failed = list(takewhile(is_crash, earlier))[:CRASHES]

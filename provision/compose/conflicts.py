@@ -17,7 +17,7 @@ from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
 from provision.compose.stack import Stack
 from provision.compose.swarm_rules import check_service
-from provision.docker_types import Service, declared_ports
+from provision.docker_types import Service, declared_ports, service_labels
 from provision.errors import DataError
 
 _DNS_NAME = re.compile(r"[a-zA-Z0-9]([a-zA-Z0-9_-]*[a-zA-Z0-9])?")
@@ -148,8 +148,8 @@ def _clash(port: Mapping[str, Any], others: Rows) -> bool:
     )
 
 
-def _stack_of(service: Mapping[str, Any]) -> str | None:
-    return (service["Spec"].get("Labels") or {}).get(STACK_LABEL)
+def _stack_of(service: Service) -> str | None:
+    return service_labels(service["Spec"]).get(STACK_LABEL)
 
 
 def _check_networks(stack: Stack, networks: Rows) -> None:

@@ -6,6 +6,7 @@ from itertools import chain
 from typing import Any
 
 from provision.access import homes
+from provision.access.swarm_reader import SwarmNode
 from provision.agent.docker.service_state import is_job
 from provision.cluster.placement.rejoin import user_labels
 from provision.cluster.steps.step import Step
@@ -238,10 +239,10 @@ def _manifest(
     labels = {}
     architectures = {}
     for node, row in snapshot.layout.entries:
-        labels[node] = user_labels(row["Spec"].get("Labels") or {})
-        platform = (row.get("Description") or {}).get("Platform")
-        if platform:
-            architectures[node] = platform["Architecture"]
+        entry = SwarmNode(row)
+        labels[node] = user_labels(entry.labels)
+        if entry.architecture:
+            architectures[node] = entry.architecture
     mounts = {}
     for service, volumes in snapshot.unnamed.items():
         mounts[service] = [volume.mount for volume in volumes]

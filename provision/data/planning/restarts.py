@@ -18,7 +18,7 @@ from provision.data.snapshot import DataSnapshot
 from provision.data.steps.looking import LookAgain
 from provision.data.steps.placing import Follow, SetHomes, Start, Stop, Switch, Tie
 from provision.data.steps.waiting import AwaitServices
-from provision.docker_types import ServiceSpec, constraints
+from provision.docker_types import constraints, starts_first
 from provision.errors import UsageError
 from provision.stacks.snapshot import Container
 from provision.stacks.specs import SCRATCH, is_disposable, mounts
@@ -107,7 +107,7 @@ def with_restarts(
     users = _find_users(snapshot, members, following, change)
     tie = _keep_in_place(snapshot, members, users)
     # A pin leaves no room for a new task beside the old one, so the old one has to stop.
-    start_first = [name for name in tie.replicas if _is_start_first(snapshot.specs[name])]
+    start_first = [name for name in tie.replicas if starts_first(snapshot.specs[name])]
     services = [name for name in users.services if not is_job(snapshot.specs[name])]
     lost_volumes = _lost_anonymous_volumes(snapshot, services)
     stop = Stop(
@@ -222,12 +222,6 @@ def _replicas_to_pin(snapshot: DataSnapshot, service: str) -> Counter[str]:
     if runs_at_a_home or is_pinned:
         return Counter()
     return snapshot.replicas_by_node(service)
-
-
-def _is_start_first(spec: ServiceSpec) -> bool:
-    """Return whether an update starts a service's new task before it stops the old one."""
-    update_config = spec.get("UpdateConfig") or {}
-    return update_config.get("Order") == "start-first"
 
 
 def _restart_effects(

@@ -20,10 +20,18 @@ from provision.access.homes import (
     local_only,
     read_only,
 )
+from provision.access.swarm import host_name_of
 from provision.agent.cluster.data import STACK_FOLDERS
 from provision.cluster.placement import rules
 from provision.cluster.placement.rules import allowed, at_home
-from provision.docker_types import ServiceSpec, constraints, container, replicas, set_constraints
+from provision.docker_types import (
+    ServiceSpec,
+    constraints,
+    container,
+    replicas,
+    set_constraints,
+    update_configs,
+)
 from provision.errors import UsageError
 from provision.stacks.planning import home_rules
 from provision.stacks.planning.earlier_releases.carry_over import is_carried_over
@@ -156,9 +164,7 @@ class Placement:
 
     def _warn_of_start_first(self, spec: ServiceSpec) -> None:
         """Warn that a service's update order changes, because of its home."""
-        update = spec.get("UpdateConfig") or {}
-        rollback = spec.get("RollbackConfig") or {}
-        if "start-first" in (update.get("Order"), rollback.get("Order")):
+        if any(config.get("Order") == "start-first" for config in update_configs(spec)):
             self._plan.warn(
                 f"service {spec['Name']} uses stop-first instead of start-first, so that two tasks "
                 "never write to its data"
@@ -267,10 +273,7 @@ class Placement:
 
     def pinned(self, spec: ServiceSpec) -> ServiceSpec:
         """Keep a service on its node with one task at a time, until a home replaces the pin."""
-        hostnames = {}
-        for node, row in self._layout.entries:
-            description = row.get("Description") or {}
-            hostnames[node] = description.get("Hostname", "")
+        hostnames = {node: host_name_of(row) for node, row in self._layout.entries}
         hostname = hostnames[self.staying[spec["Name"]]]
         # It gets the update order of a service with a home, but not the constraint.
         stopping_first = at_home(spec)

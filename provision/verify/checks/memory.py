@@ -70,8 +70,8 @@ def risks(view: ClusterView) -> list[Finding]:
 
 
 def _describe(service: str, node: str, task: Task) -> Finding:
-    limits = (task["Spec"].get("Resources") or {}).get("Limits") or {}
-    mib = int(limits.get("MemoryBytes") or 0) >> 20
+    limits = task["Spec"].get("Resources", {}).get("Limits", {})
+    mib = limits.get("MemoryBytes", 0) >> 20
     subject, problem = f"service {service}", f"was killed for lack of memory on {node}"
     if not mib:
         choices = (

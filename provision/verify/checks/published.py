@@ -132,7 +132,7 @@ def closed_port_hint(service: str, mode: str) -> str:
 def is_serving(service: docker_types.Service) -> bool:
     """Return whether a service, listed with its status, runs a task and is not a job."""
     return not is_job(service["Spec"]) and bool(
-        (service.get("ServiceStatus") or {}).get("RunningTasks")
+        SwarmService(service).task_counts.get("RunningTasks")
     )
 
 

@@ -28,7 +28,7 @@ def explain(
     engine: Engine, service: SwarmService, health: Health, current: Sequence[Task], finding: Finding
 ) -> Finding | None:
     """Add the cause and the choices to the finding of a service whose tasks wait, if it has any."""
-    waiting = [task["Status"] for task in current if task.get("DesiredState") != "shutdown"]
+    waiting = [task["Status"] for task in current if task["DesiredState"] != "shutdown"]
     errors = [s["Err"] for s in waiting if s["State"] == "pending" and s.get("Err")]
     if errors and (ways := list(_ways_to_fit(service, errors[0]))):
         choices = (*_scale_down(service, health), *ways)
@@ -84,7 +84,7 @@ def _drivers(service: SwarmService) -> list[str]:
     """Describe the drivers of a service's volumes and logs that may need a plugin."""
     names = {homes.driver_of(mount)[0] for mount in mount_list(service.spec)} - {"local"}
     drivers = [f"the volume driver {name}" for name in sorted(names)]
-    if name := (service.task_template.get("LogDriver") or {}).get("Name"):
+    if name := service.task_template.get("LogDriver", {}).get("Name"):
         drivers.append(f"the log driver {name}")
     return drivers
 
@@ -107,7 +107,7 @@ def _ways_to_start(service: SwarmService, error: str) -> tuple[Repair, ...]:
 
 
 def _scale_down(service: SwarmService, health: Health) -> list[Repair]:
-    if not health.running or "Replicated" not in service.spec.get("Mode", {}):
+    if not health.running or "Replicated" not in service.spec["Mode"]:
         return []
     count = len(health.running)
     purpose = f"settle for {count} until its next deployment"
@@ -120,7 +120,7 @@ def _full_network(engine: Engine, service: SwarmService) -> tuple[str, str] | No
     """Return the name and the subnet of a network of the service that cannot take another task."""
     reader = SwarmReader(engine)
     attached = {row["Target"] for row in attachments(service.spec)}
-    endpoints = [other.row.get("Endpoint") or {} for other in reader.services()]
+    endpoints = [other.row.get("Endpoint", {}) for other in reader.services()]
     virtual = [ip["NetworkID"] for row in endpoints for ip in row.get("VirtualIPs") or ()]
     tasks = [task for task in reader.tasks() if task.desired_state in ("ready", "running")]
     for network in engine.get("/networks"):

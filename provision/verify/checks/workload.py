@@ -144,7 +144,7 @@ class Workload:
         except NoAnswer:
             return {}
         errors: dict[str, str] = {}
-        tasks.sort(key=lambda task: (bool(task.error), str(task.created_at)))
+        tasks.sort(key=lambda task: (bool(task.error), task.created_at))
         for task in reversed(tasks):
             if not task.is_running:
                 error = task.error or task.message or task.state

@@ -5,7 +5,7 @@ from collections.abc import Collection
 from provision.access import homes
 from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS
-from provision.docker_types import ServiceSpec, placement_of, replicas
+from provision.docker_types import ServiceSpec, placement_of, replicas, starts_first
 from provision.notices import Notice
 from provision.stacks.planning.left_behind.outcome import (
     Outcome,
@@ -162,7 +162,7 @@ def _certain_nodes(spec: ServiceSpec, nodes: Collection[str]) -> Collection[str]
     if len(nodes) == 1:
         return nodes
     # Swarm gives each new task the node with the fewest, which is the one that a task has left.
-    stops_first = (spec.get("UpdateConfig") or {}).get("Order") != "start-first"
+    stops_first = not starts_first(spec)
     has_preferences = bool(placement_of(spec).get("Preferences"))
     fills_all_nodes = (replicas(spec) or 0) >= len(nodes)
     return nodes if fills_all_nodes and stops_first and not has_preferences else ()
