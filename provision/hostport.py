@@ -16,6 +16,14 @@ def canonical(host: str) -> str:
         return host
 
 
+def is_loopback(host: str) -> bool:
+    """Return whether a host is ``localhost`` or a loopback address."""
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
 def join(host: str, port: int | str) -> str:
     """Return ``HOST:PORT``, such as ``10.0.0.1:2376`` or ``[fd00::1]:2376``."""
     return f"{bracket(host)}:{port}"

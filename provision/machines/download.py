@@ -9,15 +9,14 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from http import HTTPStatus
-from ipaddress import ip_address
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 lazy import certifi
 
+from provision import hostport
 from provision.agent.pace import Pace
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Progress
@@ -133,10 +132,7 @@ def download(url: str, checksum: Checksum | None, progress: Progress) -> Path:
 def _require_protected(url: str) -> None:
     """Raise UsageError if others can change what a URL returns."""
     parts = urlsplit(url)
-    is_loopback = parts.hostname == "localhost"
-    with suppress(ValueError):
-        is_loopback = ip_address(parts.hostname or "").is_loopback
-    if parts.scheme != "https" and not is_loopback:
+    if parts.scheme != "https" and not hostport.is_loopback(parts.hostname or ""):
         raise UsageError(
             f"{without_query(url)} cannot be verified, because it has no checksum and no TLS",
             hint="append #sha256=DIGEST to the URL of the image",

@@ -1,7 +1,6 @@
 """The protocol that every machine driver implements, and the types it uses."""
 
 import enum
-import ipaddress
 import math
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -185,10 +184,7 @@ class Endpoint:
         """
         if self.published:
             return self.address, self.published.get(port, port)
-        try:
-            forwarded = ipaddress.ip_address(self.address).is_loopback
-        except ValueError:
-            forwarded = self.address == "localhost"
+        forwarded = hostport.is_loopback(self.address)
         return (self.cluster_address if forwarded else self.address), port
 
     @property

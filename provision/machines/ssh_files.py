@@ -12,7 +12,8 @@ lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519Privat
 from provision import hostport
 from provision.machines.driver import Endpoint
 from provision.machines.ssh_login import LOGIN_SETTINGS, PINNED_ONLY, UserSsh
-from provision.transport.openssh import quoted, without
+from provision.transport.known_hosts import lookup_name
+from provision.transport.openssh import as_options, quoted, without
 
 _HEADER = "# Written by provision. Do not edit: changes are overwritten.\n"
 
@@ -52,7 +53,7 @@ def known_hosts_text(endpoints: Mapping[str, Endpoint]) -> str:
     lines = []
     for name, endpoint in endpoints.items():
         hosts = dict.fromkeys(
-            _host_pattern(host, endpoint.port)
+            lookup_name(host, endpoint.port)
             for host in (name, endpoint.address, endpoint.cluster_address)
             if host
         )
@@ -87,7 +88,7 @@ def ssh_config_text(endpoints: Mapping[str, Endpoint], known_hosts: Path) -> str
 
 def host_key_alias(name: str, endpoint: Endpoint) -> str:
     """Return a machine's own entry in ``known_hosts``. Its address may change, or be ambiguous."""
-    return _host_pattern(name, endpoint.port)
+    return lookup_name(name, endpoint.port)
 
 
 def ssh_arguments(name: str, endpoint: Endpoint, known_hosts: Path) -> list[str]:
@@ -99,10 +100,10 @@ def ssh_arguments(name: str, endpoint: Endpoint, known_hosts: Path) -> list[str]
     if endpoint.jump_hosts:
         settings.append(f"ProxyJump={','.join(endpoint.jump_hosts)}")
     if not endpoint.destination:
-        return ["-F", os.devnull, *(word for line in settings for word in ("-o", line))]
+        return ["-F", os.devnull, *as_options(*settings)]
     settings += [f"HostKeyAlias={host_key_alias(name, endpoint)}", *PINNED_ONLY]
     replaced = [line.partition("=")[0].lower() for line in settings]
-    words = [word for line in settings for word in ("-o", line)]
+    words = as_options(*settings)
     words += without(endpoint.ssh_arguments, replaced)
     # Otherwise, ssh-agent's keys come first, and can use up the attempts that the server allows.
     return [*words, "-o", "IdentitiesOnly=yes"] if endpoint.key_file else words
@@ -130,10 +131,6 @@ def _server_settings(name: str, endpoint: Endpoint) -> list[str]:
         )
         lines.append(f"ProxyCommand ssh -W '[%h]:%p' {rest}")
     return lines
-
-
-def _host_pattern(host: str, port: int) -> str:
-    return host if port == 22 else f"[{host}]:{port}"
 
 
 def _quoted(path: Path) -> str:

@@ -19,6 +19,7 @@ from provision import processes
 from provision.agent.loader import MAGIC
 from provision.errors import LoginRefused, Unreachable
 from provision.transport import children, kept_login, login_errors, openssh, users_master
+from provision.transport.local import LocalChannel
 from provision.transport.logins import Deadline
 from provision.transport.openssh import as_options
 from provision.transport.target import Target
@@ -38,7 +39,7 @@ class KeyFileIsOpen(LoginRefused):
     """ssh has ignored a private key because other users can read it."""
 
 
-class OpenSshChannel:
+class OpenSshChannel(LocalChannel):
     """Implements ``channel.Channel`` over an ssh process.
 
     stderr is only passed on until the agent's loader has answered, so that neither ssh's messages
@@ -52,7 +53,7 @@ class OpenSshChannel:
             for end in (self._end, theirs):
                 with contextlib.suppress(OSError):
                     end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_SIZE)
-            self._process = connection.spawn(command, theirs, theirs, their_errors)
+            super().__init__(connection.spawn(command, theirs, theirs, their_errors), self._end)
         self._poller = select.poll()
         self._poller.register(self._end, select.POLLIN)
         self._poller.register(self._errors, select.POLLIN)
@@ -79,15 +80,6 @@ class OpenSshChannel:
             self._recent_output = self._recent_output[-len(MAGIC) :] + data
             self._has_agent = MAGIC.encode() in self._recent_output
         return data
-
-    def send(self, data: bytes | memoryview) -> None:
-        self._end.sendall(data)
-
-    def exit_status(self, timeout: float) -> int | None:
-        try:
-            return self._process.wait(timeout)
-        except subprocess.TimeoutExpired:
-            return None
 
     def close(self) -> None:
         with contextlib.suppress(OSError):

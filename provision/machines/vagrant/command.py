@@ -5,9 +5,9 @@ import os
 import signal
 import subprocess
 import tempfile
-import threading
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import IO, Any
 
@@ -17,6 +17,7 @@ from provision import processes
 from provision.errors import MachineError
 from provision.machines.vagrant.messages import clean as clean
 from provision.machines.vagrant.messages import error_for
+from provision.transport.channel import limited
 
 QUERY_TIMEOUT = 120
 """Timeout in seconds for commands that change nothing. Ruby starts slowly on a busy machine."""
@@ -103,18 +104,15 @@ class Command(Vagrant):
                 stop_signal=signal.SIGINT,
                 grace=_GRACE_PERIOD,
             ) as process:
-                timed_out = threading.Event()
-                timer = threading.Timer(self._timeout, _stop, (process, timed_out))
-                timer.daemon = True
-                timer.start()
+                stop = partial(processes.stop, process, signal.SIGINT, _GRACE_PERIOD)
                 last_lines: deque[str] = deque(maxlen=12)
                 try:
-                    for raw in _follow(process, output):
-                        line = clean(raw)
-                        last_lines.append(line)
-                        yield line
+                    with limited(self._timeout, stop) as timed_out:
+                        for raw in _follow(process, output):
+                            line = clean(raw)
+                            last_lines.append(line)
+                            yield line
                 finally:
-                    timer.cancel()
                     errors = _read_all(stderr)
                     log.write(errors.encode())
         if timed_out.is_set():
@@ -169,8 +167,3 @@ def ssh_config(vagrant: Any, name: str) -> dict[str, str]:
 
 def _command_line(command: Sequence[str]) -> str:
     return " ".join(["vagrant", *command[1:]])
-
-
-def _stop(process: processes.Child, timed_out: threading.Event) -> None:
-    timed_out.set()
-    processes.stop(process, signal.SIGINT, _GRACE_PERIOD)

@@ -52,7 +52,7 @@ def remove_imports() -> None:
     The caller must hold the creation lock.
     """
     for machine in _IMPORTED.findall(programs.output_of(["VBoxManage", "list", "vms"])):
-        settings = _settings(machine)
+        settings = virtualbox.settings_of(machine)
         if _has_never_run(settings) and "SnapshotName" not in settings:
             programs.run(["VBoxManage", "unregistervm", machine, "--delete"])
 
@@ -64,7 +64,7 @@ def removing_disk_copies(machine: str, progress: Progress) -> Iterator[None]:
     Vagrant resizes a disk through copies in the machine's folder. While that folder exists, no
     other machine can get the name.
     """
-    settings = _settings(machine)
+    settings = virtualbox.settings_of(machine)
     if not _has_never_run(settings):
         yield
         return
@@ -86,11 +86,6 @@ def _disks(folder: Path) -> list[dict[str, str]]:
         for disk in virtualbox.list_objects("hdds", first_field="UUID")
         if Path(disk.get("Location", "/")).resolve().is_relative_to(folder.resolve())
     ]
-
-
-def _settings(machine: str) -> dict[str, str]:
-    output = programs.output_of(["VBoxManage", "showvminfo", machine, "--machinereadable"])
-    return dict(re.findall(r'^(\w+)="(.*)"$', output, re.M))
 
 
 def _has_never_run(settings: dict[str, str]) -> bool:

@@ -19,7 +19,7 @@ from typing import Any
 
 from provision import whole_file
 from provision.errors import MachineError, UsageError
-from provision.machines.vagrant import survivors
+from provision.machines.vagrant import survivors, virtualbox
 from provision.machines.vagrant.programs import output_of, run, run_checked, succeeds
 from provision.machines.vagrant.provider import virsh
 from provision.machines.vagrant.shape import ShapeFolder
@@ -60,7 +60,7 @@ def save(
             instance = folder.instance_name(name)
             if provider == "libvirt":
                 stack.enter_context(_suspended(instance))
-            elif _virtualbox_settings(instance).get("VMState") in ("running", "paused"):
+            elif virtualbox.settings_of(instance).get("VMState") in ("running", "paused"):
                 run_checked(["VBoxManage", "controlvm", instance, "savestate"], name, _COPY_TIMEOUT)
                 stack.callback(start, name)
         for name in names:
@@ -170,18 +170,13 @@ def _restore_clone(instance: str, copy: Path) -> dict[str, str]:
         run_checked(["VBoxManage", "clonevm", file, *options], instance, _COPY_TIMEOUT)
     finally:
         run(["VBoxManage", "unregistervm", file])
-    if _virtualbox_settings(instance).get("VMState") == "saved":
+    if virtualbox.settings_of(instance).get("VMState") == "saved":
         # The machine would wake up with the clock and the connections of the past.
         run_checked(["VBoxManage", "discardstate", instance], instance)
-    return _virtualbox_settings(instance)
+    return virtualbox.settings_of(instance)
 
 
 def unregister(source: Path) -> None:
     """Let VirtualBox forget the clones that a killed restore has registered."""
     for file in source.glob("*/saved/saved.vbox"):
         run(["VBoxManage", "unregistervm", str(file)])
-
-
-def _virtualbox_settings(instance: str) -> dict[str, str]:
-    output = output_of(["VBoxManage", "showvminfo", instance, "--machinereadable"])
-    return dict(re.findall(r'^(\w+)="(.*)"$', output, re.M))

@@ -3,12 +3,12 @@
 Vagrant forgets such a machine, and would create an empty one. A copy of its records prevents that.
 """
 
-import re
 import shutil
 from pathlib import Path
 
 from provision import whole_file
 from provision.machines.vagrant import provider as providers
+from provision.machines.vagrant import virtualbox
 from provision.machines.vagrant.programs import output_of, run_checked, succeeds
 from provision.machines.vagrant.shape import ShapeFolder
 from provision.paths import is_missing
@@ -25,8 +25,7 @@ def remember(folder: ShapeFolder, provider: str, name: str) -> None:
     if provider == "libvirt":
         definition = output_of([*providers.virsh(), "dumpxml", "--inactive", instance])
     else:
-        settings = output_of(["VBoxManage", "showvminfo", instance, "--machinereadable"])
-        definition = "".join(re.findall(r'^CfgFile="(.*)"$', settings, re.M))
+        definition = virtualbox.settings_of(instance).get("CfgFile", "")
     if definition:
         shutil.copytree(_records(folder, provider, name), folder.spare(name), dirs_exist_ok=True)
         whole_file.write(folder.spare(name) / _DEFINITION, definition)

@@ -120,6 +120,12 @@ def list_objects(kind: str, first_field: str = "Name") -> list[dict[str, str]]:
     return objects
 
 
+def settings_of(machine: str) -> dict[str, str]:
+    """Return the settings of a machine, or none if VirtualBox does not know it."""
+    output = output_of(["VBoxManage", "showvminfo", machine, "--machinereadable"])
+    return dict(re.findall(r'^(\w+)="(.*)"$', output, re.M))
+
+
 def _numbers(text: str) -> tuple[int, ...]:
     match = re.search(r"^\d+(\.\d+)+", text, re.M)
     return tuple(map(int, match[0].split("."))) if match else ()

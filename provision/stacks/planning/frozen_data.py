@@ -9,6 +9,7 @@ from provision.access import homes
 from provision.cluster.placement.rules import allowed
 from provision.docker_types import ServiceSpec, constraints, replicas, service_labels, set_label
 from provision.stacks.planning.home_rules import why_one_per_node
+from provision.stacks.planning.known_data import is_part_of_any
 from provision.stacks.snapshot import StackSnapshot
 
 
@@ -43,8 +44,8 @@ def freeze(
     written = homes.data_of(spec, disposable=True)
     frozen = set()
     for source in map(posixpath.normpath, homes.read_only(spec)):
-        was_data = any(snapshot.contains(outer, source) for outer in earlier.sources)
-        is_still_written = any(snapshot.contains(outer, source) for outer in written)
+        was_data = is_part_of_any(snapshot, source, earlier.sources)
+        is_still_written = is_part_of_any(snapshot, source, written)
         if was_data and not is_still_written:
             frozen.add(source)
     if frozen:

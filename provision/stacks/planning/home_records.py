@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from dataclasses import replace
 
-from provision.access.homes import Copies, Copy, Home, data_of, has_home
+from provision.access.homes import Copies, Copy, Home, data_of, has_home, local_only
 from provision.cluster.placement.rules import allowed
 from provision.docker_types import ServiceSpec, replicas, service_labels
 from provision.errors import UsageError
@@ -68,12 +68,8 @@ class HomeRecords:
     def _service_data(self, spec: ServiceSpec) -> ServiceData:
         """Return a service with its local data. Data that is remote on any node needs no home."""
         copies = _copies_of(data_of(spec), self._known.copies)
-        local_sources = set(data_of(spec))
-        for node_copies in copies.values():
-            for source, copy in node_copies.items():
-                if copy.is_remote:
-                    local_sources.discard(source)
-        return ServiceData(spec, sorted(local_sources), copies, allowed(self._layout, spec))
+        local_sources = local_only(data_of(spec), copies)
+        return ServiceData(spec, local_sources, copies, allowed(self._layout, spec))
 
     def _recorded_home(self, service: ServiceData) -> Home | None:
         """Return the home on record for a service, or its former name, if that still applies."""

@@ -1,6 +1,6 @@
 """Find the homes that some data already has, under whatever service's name."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from provision.access.homes import Copies, Home, data_of, read_only
@@ -56,12 +56,12 @@ class KnownData:
         return any(self.snapshot.has_files(home.node, source) for source in home.data)
 
     def _has_all(self, home: Home, data: Sequence[str]) -> bool:
-        return all(_has_source(self.snapshot, home, source) for source in data)
+        return all(is_part_of_any(self.snapshot, source, home.data) for source in data)
 
 
-def _has_source(snapshot: StackSnapshot, home: Home, source: str) -> bool:
-    """Return whether a volume or path is a home's data, or a part of it."""
-    return any(snapshot.contains(outer, source) for outer in home.data)
+def is_part_of_any(snapshot: StackSnapshot, source: str, others: Iterable[str]) -> bool:
+    """Return whether a source is one of the others, or lies inside one."""
+    return any(snapshot.contains(other, source) for other in others)
 
 
 def other_homes_to_follow(
@@ -81,7 +81,7 @@ def other_homes_to_follow(
             continue
         if last_node and last_node != home.node:  # The service already runs somewhere else.
             continue
-        has_mounted_data = any(_has_source(snapshot, home, source) for source in mounted)
+        has_mounted_data = any(is_part_of_any(snapshot, source, home.data) for source in mounted)
         is_labeled = home.node in dict(snapshot.layout.labeled(home.service))
         may_be_intact = home.node in snapshot.silent or home.is_on(home.node, snapshot.copies)
         if has_mounted_data and is_labeled and may_be_intact:

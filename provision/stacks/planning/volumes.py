@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable
 
 from provision.access import homes
-from provision.agent.cluster.survey.stored import may_hold_data
+from provision.agent.cluster.survey.stored import ANONYMOUS, may_hold_data
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.docker_types import MountSpec, ServiceSpec, replicas
 from provision.errors import UsageError
@@ -21,9 +21,6 @@ from provision.stacks.planning.programs import RENEW, KeptVolume, needs_new_volu
 from provision.stacks.snapshot import AskFiles, AskIsUntouched, Container, Image
 from provision.stacks.specs import SCRATCH, is_disposable, is_within, mounts, put_mount
 from provision.stacks.steps.data import KeepVolume
-
-_DOCKERS_NAME = re.compile("[0-9a-f]{64}")
-"""Matches the name that Docker gives to an anonymous volume."""
 
 
 def _suffix(target: str) -> str:
@@ -268,7 +265,7 @@ class Volumes:
 
     def _has_unnamed_volume(self, service: str, target: str) -> bool:
         containers = self._snapshot.containers_of(service)
-        return any(_DOCKERS_NAME.fullmatch(c.sources.get(target, "")) for c in containers)
+        return any(ANONYMOUS.fullmatch(c.sources.get(target, "")) for c in containers)
 
     def _has_reachable_container(self, service: str) -> bool:
         containers = self._snapshot.containers_of(service)
@@ -430,7 +427,7 @@ class Volumes:
             return False
         if service in self._snapshot.layout.specs:
             return False
-        return all(spec["Name"] != service for spec in self._specs)
+        return service not in self._wanted
 
     def _unused_name(self, service: str, target: str) -> str:
         """Return the usual name of a kept volume, with a number if another service has that."""
@@ -493,7 +490,7 @@ class Volumes:
         has_files = snapshot.has_files(node, source)
         # A program such as Redis may write its first file only when it stops.
         may_get_files = container.is_running and source in snapshot.copies.get(node, {})
-        if not _DOCKERS_NAME.fullmatch(source) or not (has_files or may_get_files):
+        if not ANONYMOUS.fullmatch(source) or not (has_files or may_get_files):
             return None
         new_mount = mounts(spec).get(target, {})
         new_source = new_mount.get("Source", "")

@@ -1,7 +1,6 @@
 """Open sessions on the workers of a Dask scheduler."""
 
 import contextlib
-import ipaddress
 import platform
 import secrets
 from collections.abc import Callable, Mapping
@@ -12,6 +11,7 @@ from urllib.parse import urlsplit
 
 lazy from distributed import Client
 
+from provision import hostport
 from provision.errors import UsageError
 from provision.extras import install_command
 from provision.transport.dask import worker
@@ -96,7 +96,7 @@ def _valid_address(scheduler: Scheduler) -> str:
 def _require_encryption(address: str, role: str) -> None:
     """Refuse a scheduler or a worker that is reached over a network without TLS."""
     parts = urlsplit(address)
-    if parts.scheme == "tls" or _is_loopback(str(parts.hostname)):
+    if parts.scheme == "tls" or hostport.is_loopback(str(parts.hostname)):
         return
     raise UsageError(
         f"the connection to the Dask {role} at {address} is not encrypted, so others on the "
@@ -104,15 +104,6 @@ def _require_encryption(address: str, role: str) -> None:
         hint="start Dask with `--protocol tls`, and use --scheduler tls://HOST:PORT with "
         "--scheduler-ca, --scheduler-cert and --scheduler-key",
     )
-
-
-def _is_loopback(host: str) -> bool:
-    if host == "localhost":
-        return True
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
 
 
 def _connect(scheduler: Scheduler, address: str) -> Client:

@@ -67,8 +67,3 @@ def listening(host: Any, port: int) -> list[str]:
         for url in host.socket.get_listening_sockets()
         if url.startswith("tcp://") and url.endswith(f":{port}")
     ]
-
-
-def engine_info(host: Any, cluster: ClusterView) -> dict[str, Any]:
-    """Return the response of ``/info`` of the node's Engine. Raises NoAnswer."""
-    return dict(cluster.engine(node_of(host, cluster), "ask its Docker Engine").get("/info"))

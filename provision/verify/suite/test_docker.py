@@ -3,17 +3,18 @@
 from collections.abc import Sequence
 from typing import Any
 
+from provision.access.swarm import info_of
 from provision.access.view import ClusterView
 from provision.verify.checks import registered
 from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
 from provision.verify.suite.support import (
     as_root,
-    engine_info,
     expect_pass,
     expect_service,
     fail_if,
     listening,
+    node_of,
 )
 
 
@@ -22,7 +23,7 @@ def test_service_runs_and_starts_at_boot(host: Any, cluster: ClusterView) -> Non
 
 
 def test_engine_answers(host: Any, cluster: ClusterView) -> None:
-    assert engine_info(host, cluster)["ServerVersion"]
+    assert info_of(cluster, node_of(host, cluster))["ServerVersion"]
 
 
 def test_socket_is_private(host: Any) -> None:
@@ -50,7 +51,7 @@ def test_engine_is_not_on_the_network_without_tls(host: Any) -> None:
 
 
 def test_storage_driver_is_overlay(host: Any, cluster: ClusterView) -> None:
-    driver = engine_info(host, cluster)["Driver"]
+    driver = info_of(cluster, node_of(host, cluster))["Driver"]
     problem = f"uses Docker's storage driver {driver} instead of overlay2"
     fail_if(
         driver not in {"overlay2", "overlayfs"},

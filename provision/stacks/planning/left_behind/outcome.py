@@ -1,13 +1,14 @@
 """The state of a stack after a plan has run, and what both searches ask about its sources."""
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from provision.access import homes
 from provision.docker_types import ServiceSpec
+from provision.stacks.planning.known_data import is_part_of_any
 from provision.stacks.planning.plan import StackPlan
 from provision.stacks.planning.writers import written
-from provision.stacks.snapshot import AskProgram, Container, StackSnapshot
+from provision.stacks.snapshot import AskProgram, Container
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,22 +33,13 @@ class Outcome:
 
     def successor(self, service: str) -> ServiceSpec | None:
         """Return what a running service becomes, under whatever name, or None if it is removed."""
-        return self.specs.get(_new_name(service, self.renamed))
-
-
-def _new_name(service: str, renamed: Mapping[str, str]) -> str:
-    new_names = {old: new for new, old in renamed.items()}
-    return new_names.get(service, service)
+        new_names = {old: new for new, old in self.renamed.items()}
+        return self.specs.get(new_names.get(service, service))
 
 
 def mounted(spec: ServiceSpec) -> set[str]:
     """Return the volumes and paths that a service reads or writes."""
     return {*written(spec), *homes.read_only(spec)}
-
-
-def is_part_of_any(snapshot: StackSnapshot, source: str, others: Iterable[str]) -> bool:
-    """Return whether a source is one of the others, or lies inside one."""
-    return any(snapshot.contains(other, source) for other in others)
 
 
 def has_only_program(plan: StackPlan, task: Container, target: str) -> bool:

@@ -7,11 +7,11 @@ from provision.access.swarm import container_of
 from provision.agent.cluster.survey.stored import ANONYMOUS
 from provision.docker_types import ServiceSpec, placement_of, replicas, starts_first
 from provision.notices import Notice
+from provision.stacks.planning.known_data import is_part_of_any
 from provision.stacks.planning.left_behind.outcome import (
     Outcome,
     has_only_program,
     is_already_named,
-    is_part_of_any,
     mounted,
 )
 from provision.stacks.planning.losses import DISPOSE

@@ -6,11 +6,11 @@ from collections.abc import Collection
 from provision.access import homes
 from provision.docker_types import ServiceSpec, replicas
 from provision.notices import Notice, Severity
+from provision.stacks.planning.known_data import is_part_of_any
 from provision.stacks.planning.left_behind.outcome import (
     Outcome,
     has_only_program,
     is_already_named,
-    is_part_of_any,
     mounted,
 )
 from provision.stacks.planning.losses import DISPOSE
