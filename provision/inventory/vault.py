@@ -66,11 +66,6 @@ class Vault:
                 files[name] = readable
             yield files
 
-    @staticmethod
-    def is_encrypted(text: str | bytes) -> bool:
-        """Return whether text begins with the header of Ansible Vault."""
-        return is_encrypted(text)
-
     def decrypt(self, text: str | bytes) -> str:
         """Return decrypted text.
 

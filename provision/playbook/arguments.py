@@ -299,13 +299,6 @@ def _unescape(escape: re.Match[str]) -> str:
         return escape[0]
 
 
-def unquote(text: str) -> str:
-    """Return text without the quotes around it, and without the escapes that they needed."""
-    if _is_quoted(text):
-        return text[1:-1].replace("\\" + text[0], text[0])
-    return text
-
-
 def _split_words(text: str, at: Location) -> list[tuple[int, int]]:
     """Split text at spaces that are outside of quotes and templates.
 

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from provision.errors import Location, PlaybookError
-from provision.playbook.arguments import parse_text, unquote
+from provision.playbook.arguments import parse_text
 
 AT = Location("x.yml", 1, 1)
 
@@ -79,8 +79,3 @@ def test_a_command_without_options_is_not_changed(text: str) -> None:
     assert pairs == {}
     assert rest.strip() == text.strip()
     assert rest in (text.strip(), text.strip() + "\n")
-
-
-@given(st.text())
-def test_unquote_removes_only_quotes(text: str) -> None:
-    assert unquote(f"'{text}'").replace("'", "") == text.replace("\\'", "'").replace("'", "")
