@@ -114,7 +114,7 @@ def explained(status, attached=0, reason=""):
     finding = Finding("service api", "runs 2 of 3 replicas", reason)
     service = SwarmService({"Spec": spec})
     return scheduling.explain(
-        engine, service, Health(running=[{}, {}]), [{"Status": status}], finding
+        engine, service, Health(running=[{}, {}]), [{**task, "Status": status}], finding
     )
 
 
@@ -228,7 +228,10 @@ def test_a_connection_that_lingers_from_a_lost_address_is_no_caller(monkeypatch)
 def test_no_advice_gives_the_label_of_a_home_to_another_node():
     rules = ["node.hostname == n3", "node.labels.provision.home.db==true"]
     spec = {"TaskTemplate": {"Placement": {"Constraints": rules}}, "Mode": {}}
-    waiting = {"Status": {"State": "pending", "Err": "scheduling constraints not satisfied"}}
+    waiting = {
+        "DesiredState": "running",
+        "Status": {"State": "pending", "Err": "scheduling constraints not satisfied"},
+    }
     service, health = SwarmService({"Spec": spec}), SimpleNamespace(running=[])
     finding = scheduling.explain(None, service, health, [waiting], Finding("service db", "waits"))
     (choice,) = finding.choices
