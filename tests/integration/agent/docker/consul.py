@@ -33,7 +33,8 @@ def start(call, node, unit: str, port: int, options: str) -> None:
     )
     command = (
         f"systemd-run -q --collect --unit={unit} consul agent -node {unit} "
-        f"-bind 127.0.0.1 -data-dir /tmp/{unit} -hcl 'ports {{ {ports} }}' {options}"
+        f"-bind 127.0.0.1 -data-dir /tmp/{unit} -hcl 'ports {{ {ports} }}' "
+        f"-hcl 'disable_update_check = true' {options}"
     )
     result = call(node, "shell", cmd=f"rm -rf /tmp/{unit}; {command}")
     assert result["rc"] == 0, result

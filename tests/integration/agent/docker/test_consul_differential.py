@@ -62,12 +62,13 @@ class Keys(Agent):
         self.create_sessions()
 
     def reset(self, state):
-        steps = [{"Verb": "delete-tree", "Key": ""}]
+        self.request("DELETE", "/kv/?recurse")  # Consul 2 refuses the empty key in a transaction.
+        steps = []
         for key, (value, flags, session) in state.items():
             entry = {"Key": key, "Value": base64.b64encode(value.encode()).decode(), "Flags": flags}
             lock = {"Verb": "lock", "Session": self.sessions[session]} if session else {}
             steps.append({"Verb": "set", **entry, **lock})
-        results = self.request("PUT", "/txn", [{"KV": step} for step in steps])["Results"]
+        results = steps and self.request("PUT", "/txn", [{"KV": s} for s in steps])["Results"]
         self._index = results[0]["KV"]["ModifyIndex"] if results else 0
 
     def complete(self, args):
