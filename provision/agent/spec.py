@@ -81,6 +81,9 @@ class Param(NamedTuple):
     required_by: RequiredBy = ()
 
 
+STATE = Param("state", "Whether it should exist.", default="present", choices=("absent", "present"))
+
+
 class Spec(NamedTuple):
     """A module or action as users see it.
 

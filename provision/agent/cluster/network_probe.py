@@ -268,17 +268,10 @@ def _swarm_state() -> Dict[str, Any]:
 
     The Engine is not asked, because it takes 20 s to answer while the swarm has no leader.
     """
-    root = _document("/etc/docker/daemon.json").get("data-root") or "/var/lib/docker"
+    root = sources.read_json("/etc/docker/daemon.json").get("data-root") or "/var/lib/docker"
     if not os.path.exists(f"{root}/swarm/certificates/swarm-node.crt"):
         return {}
-    return _document(f"{root}/swarm/docker-state.json")
-
-
-def _document(path: str) -> Dict[str, Any]:
-    try:
-        return dict(json.loads(sources.read_text(path)))
-    except (ValueError, TypeError):
-        return {}
+    return sources.read_json(f"{root}/swarm/docker-state.json")
 
 
 def _interface_mtu(name: str) -> int:

@@ -7,6 +7,7 @@ import re
 from functools import cmp_to_key
 from typing import Any, List
 
+from provision.agent.facts.sources import read_text
 from provision.agent.packages import dpkg
 
 
@@ -46,8 +47,4 @@ def _version(release: str) -> Any:
 
 
 def _read(root: str, path: str) -> str:
-    try:
-        with open(os.path.join(root, path), encoding="utf-8", errors="replace") as file:
-            return file.read()
-    except OSError:
-        return ""
+    return read_text(os.path.join(root, path))

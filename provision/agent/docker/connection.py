@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import os
-from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence
+from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence, Tuple
 
 from provision.agent.conversion import to_dict
 from provision.agent.docker.engine_api import DEFAULT_HOST, Engine
@@ -219,3 +219,27 @@ def engine_text(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     return str(value)
+
+
+def get_nested(root: Any, path: Sequence[str]) -> Any:
+    """Return the value at a path of keys, or None if a part of the path is missing."""
+    for key in path:
+        root = (root or {}).get(key)
+    return root
+
+
+def set_nested(root: Dict[str, Any], path: Sequence[str], value: Any) -> None:
+    """Set the value at a path of keys, and create the missing dicts on the way."""
+    for key in path[:-1]:
+        if root.get(key) is None:
+            root[key] = {}
+        root = root[key]
+    root[path[-1]] = value
+
+
+def diff_of(changes: Mapping[str, Tuple[Any, Any]]) -> Dict[str, Dict[str, Any]]:
+    """Return a result's ``diff`` for changes in the form name -> (current, requested)."""
+    return {
+        "before": {key: current for key, (current, _) in changes.items()},
+        "after": {key: requested for key, (_, requested) in changes.items()},
+    }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
 from provision.agent.docker.api_versions import CONTAINER, require_support
-from provision.agent.docker.connection import timeout_of
+from provision.agent.docker.connection import diff_of, timeout_of
 from provision.agent.docker.container_spec import (
     IGNORE,
     STRICT,
@@ -380,8 +380,5 @@ class Container:
         if self._warnings:
             result["warnings"] = self._warnings
         if self._task.diff:
-            result["diff"] = {
-                "before": {key: current for key, (current, _) in self._changes.items()},
-                "after": {key: requested for key, (_, requested) in self._changes.items()},
-            }
+            result["diff"] = diff_of(self._changes)
         return result

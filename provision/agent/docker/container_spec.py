@@ -5,7 +5,13 @@ from __future__ import annotations
 import re
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
-from provision.agent.docker.connection import text_values, warn_of_unquoted, with_lowercase_booleans
+from provision.agent.docker.connection import (
+    get_nested,
+    set_nested,
+    text_values,
+    warn_of_unquoted,
+    with_lowercase_booleans,
+)
 from provision.agent.docker.container_params import PARAMS
 from provision.agent.docker.container_settings import SETTINGS, Setting, port_range
 from provision.agent.docker.registries import full_name, is_id
@@ -44,7 +50,7 @@ def body(args: Mapping[str, Any]) -> Dict[str, Any]:
         if args[setting.param] is None:
             continue
         path = setting.path[1:] if setting.path[0] == "Config" else setting.path
-        _set_nested(request, path, setting.encode(setting.param, args[setting.param]))
+        set_nested(request, path, setting.encode(setting.param, args[setting.param]))
     anonymous = _anonymous_volumes(args)
     if anonymous:
         request["Volumes"] = {entry: {} for entry in anonymous}
@@ -68,7 +74,7 @@ def live_body(args: Mapping[str, Any], changed: Changes) -> Optional[Dict[str, A
             live_settings[name].path[1] == "RestartPolicy" for name in changed
         )
         if args[setting.param] is not None and (setting.param in changed or restart_policy_changed):
-            _set_nested(
+            set_nested(
                 request, setting.path[1:], setting.encode(setting.param, args[setting.param])
             )
     return request
@@ -108,9 +114,7 @@ def differences(
         if args[setting.param] is None or mode == IGNORE:
             continue
         requested = setting.encode(setting.param, args[setting.param])
-        current: Any = container
-        for step in setting.path:
-            current = (current or {}).get(step)
+        current = get_nested(container, setting.path)
         current = setting.decode(current) if current else current
         if setting.param in ("log_options", "sysctls", "storage_opts"):
             current, requested = map(with_lowercase_booleans, (current, requested))
@@ -289,13 +293,6 @@ def _sorted_ports(bindings: Mapping[str, Any]) -> Dict[str, Any]:
         )
         for port, port_bindings in bindings.items()
     }
-
-
-def _set_nested(root: Dict[str, Any], path: Tuple[str, ...], value: Any) -> None:
-    parent = root
-    for step in path[:-1]:
-        parent = parent.setdefault(step, {})
-    parent[path[-1]] = value
 
 
 def _satisfies(current: Any, requested: Any, allow_more: bool, ordered: bool) -> bool:

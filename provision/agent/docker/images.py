@@ -45,6 +45,11 @@ def find_image(engine: Engine, name: str, tag: str = "latest") -> Optional[Dict[
     return image
 
 
+def identity_of(image: Optional[Dict[str, Any]]) -> Dict[str, Any]:
+    """Return how a diff shows an image that may be missing."""
+    return {"exists": False} if image is None else {"id": image["Id"]}
+
+
 def content_of(image: Dict[str, Any]) -> str:
     """Return a digest of an image's platform, layers and settings.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 from typing import Any, Dict, Mapping, Optional, Tuple
 
+from provision.agent.docker.connection import set_nested
 from provision.agent.docker.engine_api import Engine
 from provision.agent.docker.registries import accepted_login_header, full_name
 from provision.agent.docker.service_fields import FIELDS, Field, with_env_files, without_digest
@@ -108,11 +109,7 @@ class Desired:
         """Return a Spec as parameters, as docker_swarm_service does."""
         facts: Dict[str, Any] = {}
         for field in self._fields:
-            parent = facts
-            *groups, last = field.param.split(".")
-            for group in groups:
-                parent = parent.setdefault(group, {})
-            parent[last] = field.read(spec)
+            set_nested(facts, field.param.split("."), field.read(spec))
         facts["name"] = spec.get("Name")
         facts["mode"], facts["replicas"] = mode_of(spec)
         facts["force_update"] = _force_update_count(spec)

@@ -10,7 +10,7 @@ import re
 import shlex
 from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Optional, Tuple
 
-from provision.agent.docker.connection import engine_text
+from provision.agent.docker.connection import engine_text, get_nested, set_nested
 from provision.agent.docker.registries import full_name, is_id
 from provision.agent.filesystem import safe_path
 from provision.agent.quantities import nanoseconds, size
@@ -40,26 +40,17 @@ class Field(NamedTuple):
 
     def requested(self, args: Mapping[str, Any]) -> Any:
         """Return the form of the requested value, or None if there is none."""
-        value: Any = args
-        for part in self.param.split("."):
-            value = (value or {}).get(part)
+        value = get_nested(args, self.param.split("."))
         return None if value is None else self.form(self.param, value)
 
     def read(self, spec: Mapping[str, Any]) -> Any:
         """Return the form of a Spec's value."""
-        value: Any = spec
-        for step in self.path:
-            value = (value or {}).get(step)
+        value = get_nested(spec, self.path)
         return self.default if value in (None, [], {}, "") else self.decode(value)
 
     def write(self, spec: Dict[str, Any], form: Any) -> None:
         """Write a form to a Spec."""
-        parent = spec
-        for step in self.path[:-1]:
-            if parent.get(step) is None:
-                parent[step] = {}
-            parent = parent[step]
-        parent[self.path[-1]] = self.encode(form)
+        set_nested(spec, self.path, self.encode(form))
 
 
 def _unchanged(param: str, value: Any) -> Any:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import socket
 import struct
 import threading
@@ -90,14 +91,7 @@ def frames(file: Any, terminal: bool) -> Iterator[Tuple[bool, bytes]]:
 
 def demultiplexed(data: bytes) -> bytes:
     """Return stdout and stderr interleaved, without the stream's frame headers."""
-    chunks = []
-    offset = 0
-    while offset + _FRAME.size <= len(data):
-        _, length = _FRAME.unpack_from(data, offset)
-        offset += _FRAME.size
-        chunks.append(data[offset : offset + length])
-        offset += length
-    return b"".join(chunks)
+    return b"".join(chunk for _, chunk in frames(io.BytesIO(data), terminal=False))
 
 
 def download(engine: Engine, path: str, file: BinaryIO) -> None:

@@ -6,7 +6,7 @@ import copy
 import re
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
-from provision.agent.docker.connection import text_values
+from provision.agent.docker.connection import get_nested, set_nested, text_values
 from provision.agent.docker.swarm import Membership
 
 # Maps each parameter to its place in the Spec. Both use nanoseconds for durations.
@@ -39,7 +39,7 @@ def differences(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, T
         requested = _requested(param, args[param])
         if requested is None:
             continue
-        current = _read(spec, path)
+        current = get_nested(spec, path)
         if current is None:
             current = _EMPTY_VALUES.get(param, 0)
         if current != requested:
@@ -54,27 +54,14 @@ def with_settings(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str,
     paths = dict(SETTINGS, **(WRITE_ONLY_SETTINGS if rotating else {}))
     for param, path in paths.items():
         requested = _requested(param, args[param])
-        if requested is None:
-            continue
-        parent = new_spec
-        for step in path[:-1]:
-            if parent.get(step) is None:
-                parent[step] = {}
-            parent = parent[step]
-        parent[path[-1]] = requested
+        if requested is not None:
+            set_nested(new_spec, path, requested)
     return new_spec
 
 
 def _requested(param: str, value: Any) -> Any:
     if param == "labels" and value is not None:
         return text_values(value)
-    return value
-
-
-def _read(spec: Mapping[str, Any], path: Tuple[str, ...]) -> Any:
-    value: Any = spec
-    for step in path:
-        value = (value or {}).get(step)
     return value
 
 

@@ -25,10 +25,7 @@ def programs(directory: str = DIRECTORY) -> List[str]:
 
 def _files(directory: str) -> List[Tuple[str, str]]:
     """Return the name and path of each fact file."""
-    try:
-        names = sorted(name for name in os.listdir(directory) if name.endswith(".fact"))
-    except OSError:
-        return []
+    names = [name for name in sources.list_folder(directory) if name.endswith(".fact")]
     return [(name[: -len(".fact")], os.path.join(directory, name)) for name in names]
 
 

@@ -14,7 +14,7 @@ IFF_PROMISC = 0x100
 
 
 def collect() -> Dict[str, Any]:
-    interfaces = {name: _interface(name) for name in _names()}
+    interfaces = {name: _interface(name) for name in sources.list_folder(SYS_CLASS_NET)}
     for address in addresses():
         if address.interface in interfaces:
             _add_address(interfaces[address.interface], address)
@@ -30,13 +30,6 @@ def collect() -> Dict[str, Any]:
         # As in Ansible, names of variables have no dashes or colons, but keep the dot of a VLAN.
         collected[name.replace("-", "_").replace(":", "_")] = facts
     return collected
-
-
-def _names() -> List[str]:
-    try:
-        return sorted(os.listdir(SYS_CLASS_NET))
-    except OSError:
-        return []
 
 
 def _interface(name: str) -> Dict[str, Any]:

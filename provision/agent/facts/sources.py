@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import time
-from typing import Dict, Iterator, Sequence, Tuple
+from typing import Any, Dict, Iterator, List, Sequence, Tuple
 
 from provision.agent.process import which
 
@@ -21,6 +22,22 @@ def read_text(path: str, default: str = "") -> str:
 
 def read_lines(path: str) -> Iterator[str]:
     return iter(read_text(path).splitlines())
+
+
+def list_folder(path: str) -> List[str]:
+    """Return the sorted names in a folder, or none if it cannot be read."""
+    try:
+        return sorted(os.listdir(path))
+    except OSError:
+        return []
+
+
+def read_json(path: str) -> Dict[str, Any]:
+    """Return the object in a JSON file, or an empty one if the file is missing or invalid."""
+    try:
+        return dict(json.loads(read_text(path)))
+    except (ValueError, TypeError):
+        return {}
 
 
 def read_assignments(path: str) -> Dict[str, str]:

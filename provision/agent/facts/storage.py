@@ -9,7 +9,7 @@ import time
 from typing import Any, Dict, Iterator, List, Set, Union
 
 from provision.agent.facts import sources
-from provision.agent.facts.sources import Programs
+from provision.agent.facts.sources import Programs, list_folder
 
 SYS_BLOCK = "/sys/block"
 DEV_DISK = "/dev/disk"
@@ -27,7 +27,7 @@ def block_devices() -> Dict[str, Any]:
     }
     return {
         "device_links": links,
-        "devices": {name: _device(name, links) for name in _entries(SYS_BLOCK)},
+        "devices": {name: _device(name, links) for name in list_folder(SYS_BLOCK)},
     }
 
 
@@ -36,18 +36,11 @@ def uuids() -> Dict[str, str]:
     return {device: names[0] for device, names in _links("by-uuid").items()}
 
 
-def _entries(path: str) -> List[str]:
-    try:
-        return sorted(os.listdir(path))
-    except OSError:
-        return []
-
-
 def _links(kind: str) -> Dict[str, List[str]]:
     """Return device name -> its names in one folder of /dev/disk."""
     names: Dict[str, List[str]] = {}
     folder = os.path.join(DEV_DISK, kind)
-    for name in _entries(folder):
+    for name in list_folder(folder):
         try:
             target = os.readlink(os.path.join(folder, name))
         except OSError:
@@ -59,8 +52,8 @@ def _links(kind: str) -> Dict[str, List[str]]:
 def _masters() -> Dict[str, List[str]]:
     """Return device name -> the devices that are built on it."""
     masters: Dict[str, List[str]] = {}
-    for master in _entries(SYS_BLOCK):
-        for slave in _entries(os.path.join(SYS_BLOCK, master, "slaves")):
+    for master in list_folder(SYS_BLOCK):
+        for slave in list_folder(os.path.join(SYS_BLOCK, master, "slaves")):
             masters.setdefault(slave, []).append(master)
     return masters
 
@@ -79,7 +72,7 @@ def _device(name: str, links: Dict[str, Dict[str, List[str]]]) -> Dict[str, Any]
         "holders": _holders(path),
         "partitions": {
             part: _partition(os.path.join(path, part), part, links)
-            for part in _entries(path)
+            for part in list_folder(path)
             if _is_partition(part, name)
         },
     }
@@ -135,7 +128,7 @@ def _scheduler(path: str) -> str:
 def _holders(path: str) -> List[str]:
     """Return the devices that use this one, by their device mapper names if they have one."""
     holders = []
-    for holder in _entries(path + "/holders"):
+    for holder in list_folder(path + "/holders"):
         name = sources.read_text(os.path.join(path, "holders", holder, "dm/name"))
         holders.append(name if holder.startswith("dm-") and name else holder)
     return holders
@@ -282,9 +275,6 @@ def nvme() -> Dict[str, Any]:
 
 
 def fibre_channel() -> Dict[str, Any]:
-    try:
-        hosts = sorted(os.listdir(FC_HOSTS))
-    except OSError:
-        hosts = []
+    hosts = list_folder(FC_HOSTS)
     ports = [sources.read_text(f"{FC_HOSTS}/{host}/port_name") for host in hosts]
     return {"fibre_channel_wwn": [port[2:] for port in ports if port]}

@@ -28,8 +28,13 @@ FALLBACK_TEMP_FOLDER = "/tmp"
 
 _CANNOT_REPLACE_ERRNOS = (errno.EACCES, errno.EBUSY, errno.EPERM, errno.EXDEV)
 
-ALGORITHMS = ("md5", "sha1", "sha224", "sha256", "sha384", "sha512")
-"""The digests that modules support."""
+CHECKSUM_ALGORITHM = Param(
+    "checksum_algorithm",
+    "The checksum's algorithm.",
+    default="sha1",
+    choices=("md5", "sha1", "sha224", "sha256", "sha384", "sha512"),
+    aliases=("checksum", "checksum_algo"),
+)
 
 BACKUP = Param("backup", "Keep a copy of the previous file beside it.", type="bool", default=False)
 VALIDATE = Param(
@@ -60,15 +65,17 @@ def umask() -> int:
 
 def digest(path: str, algorithm: str = "sha1") -> str:
     """Return the hex digest of a file. Raises OSError, or ModuleFailed for an unknown algorithm."""
-    if algorithm == "sha1":
-        return sha1_of_file(path)
-    import hashlib
-
-    try:
-        hasher = hashlib.new(algorithm)
-    except ValueError:
-        raise ModuleFailed(f"the digest algorithm '{algorithm}' is not available here") from None
     with open(path, "rb") as file:
+        if algorithm == "sha1" and os.fstat(file.fileno()).st_size < MAX_BUILTIN_SHA1_SIZE:
+            return sha1(file.read())
+        import hashlib
+
+        try:
+            hasher = hashlib.new(algorithm)
+        except ValueError:
+            raise ModuleFailed(
+                f"the digest algorithm '{algorithm}' is not available here"
+            ) from None
         for chunk in iter(lambda: file.read(1 << 20), b""):
             hasher.update(chunk)
     return hasher.hexdigest()
@@ -347,16 +354,3 @@ def sha1(content: bytes) -> str:
     import hashlib
 
     return hashlib.sha1(content).hexdigest()
-
-
-def sha1_of_file(path: str) -> str:
-    """Return the hex digest of a file's content. Raises OSError."""
-    with open(path, "rb") as file:
-        if os.fstat(file.fileno()).st_size < MAX_BUILTIN_SHA1_SIZE:
-            return sha1(file.read())
-        import hashlib
-
-        hasher = hashlib.sha1()
-        for chunk in iter(lambda: file.read(1 << 20), b""):
-            hasher.update(chunk)
-        return hasher.hexdigest()

@@ -9,7 +9,7 @@ from typing import Any, Dict, List, NamedTuple
 
 from provision.agent.filesystem import editing, files, permissions
 from provision.agent.packages import aptget
-from provision.agent.spec import Param, Spec
+from provision.agent.spec import STATE, Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask, Unsupported
 
 SPEC = Spec(
@@ -17,9 +17,7 @@ SPEC = Spec(
     summary="Manage apt's repositories in one-line files.",
     params=(
         Param("repo", "The line: deb [options] URI suite components.", required=True),
-        Param(
-            "state", "Whether it should exist.", default="present", choices=("absent", "present")
-        ),
+        STATE,
         Param("codename", "The release of a `ppa:` line. Ansible's module runs such a task."),
         Param("filename", "The file in sources.list.d, without .list."),
         Param("mode", "Its permissions.", type="raw"),

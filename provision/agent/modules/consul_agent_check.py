@@ -67,11 +67,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             requested[key] = current[key]
     if not check_differs(consul, consul.host, requested):
         return registration_result(task, "check", None, current, current)
+    operation = "update" if current else "create"
     if task.check:
-        return registration_result(
-            task, "check", "update" if current else "create", current, requested
-        )
+        return registration_result(task, "check", operation, current, requested)
     register_check(consul, requested)
-    return registration_result(
-        task, "check", "update" if current else "create", current, find_check(consul, identity)
-    )
+    return registration_result(task, "check", operation, current, find_check(consul, identity))

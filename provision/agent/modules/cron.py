@@ -9,7 +9,7 @@ import tempfile
 from typing import Any, Dict, List, Optional
 
 from provision.agent.filesystem import editing, files, safe_path
-from provision.agent.spec import Param, Spec
+from provision.agent.spec import STATE, Param, Spec
 from provision.agent.task import ModuleTask
 
 _SPECIAL_TIMES = ("annually", "daily", "hourly", "monthly", "reboot", "weekly", "yearly")
@@ -20,9 +20,7 @@ SPEC = Spec(
     params=(
         Param("name", "The job's or variable's name.", required=True),
         Param("job", "The job's command or the variable's value.", aliases=("value",)),
-        Param(
-            "state", "Whether it should exist.", default="present", choices=("absent", "present")
-        ),
+        STATE,
         Param("user", "The crontab's user, or the user that runs a job in cron_file."),
         Param(
             "cron_file",

@@ -7,7 +7,7 @@ import re
 from typing import Any, Dict, List, Optional, Tuple
 
 from provision.agent.filesystem import files, permissions
-from provision.agent.spec import FALSE_WORDS, TRUE_WORDS, Param, Spec
+from provision.agent.spec import FALSE_WORDS, STATE, TRUE_WORDS, Param, Spec
 from provision.agent.task import ModuleTask
 from provision.agent.web import http, http_request
 
@@ -16,9 +16,7 @@ SPEC = Spec(
     summary="Manage apt's repositories in deb822 files.",
     params=(
         Param("name", "The repository's name, which determines the file's name.", required=True),
-        Param(
-            "state", "Whether it should exist.", default="present", choices=("absent", "present")
-        ),
+        STATE,
         Param("types", "deb or deb-src.", type="list", elements="str", default=["deb"]),
         Param("uris", "The repository's URIs.", type="list", elements="str"),
         Param(
@@ -66,28 +64,9 @@ SPEC = Spec(
 
 _SOURCES_FOLDER = "/etc/apt/sources.list.d"
 _KEYRINGS = "/etc/apt/keyrings"
-_FIELDS = (
-    "enabled",
-    "types",
-    "uris",
-    "suites",
-    "components",
-    "architectures",
-    "languages",
-    "targets",
-    "pdiffs",
-    "by_hash",
-    "trusted",
-    "allow_insecure",
-    "allow_weak",
-    "allow_downgrade_to_insecure",
-    "check_date",
-    "check_valid_until",
-    "date_max_future",
-    "inrelease_path",
-    "include",
-    "exclude",
-)
+_OTHER_PARAMS = ("name", "state", "signed_by", "install_python_debian", "mode")
+_FIELDS = [param.name for param in SPEC.params if param.name not in _OTHER_PARAMS]
+_FIELDS.sort(key=lambda name: name != "enabled")  # A file begins with this field.
 # apt capitalizes these fields differently.
 _NAMES = {"uris": "URIs", "pdiffs": "PDiffs", "inrelease_path": "InRelease-Path"}
 

@@ -6,7 +6,7 @@ from typing import Any, Dict, Optional
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
 from provision.agent.docker.engine_api import Engine
-from provision.agent.docker.images import find_image, pull
+from provision.agent.docker.images import find_image, identity_of, pull
 from provision.agent.docker.registries import full_name, is_id
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
@@ -52,19 +52,15 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         if not task.check:
             pull(engine, args["name"], args["tag"], args["platform"])
             after = find_image(engine, args["name"], args["tag"])
-    changed = bool(actions) if task.check else _identity(before) != _identity(after)
+    changed = bool(actions) if task.check else identity_of(before) != identity_of(after)
     result: Dict[str, Any] = {"changed": changed, "actions": actions, "image": after or {}}
     if task.diff:
-        new = {"id": "unknown"} if task.check and actions else _identity(after)
-        result["diff"] = {"before": _identity(before), "after": new}
+        new = {"id": "unknown"} if task.check and actions else identity_of(after)
+        result["diff"] = {"before": identity_of(before), "after": new}
     return result
 
 
 run = with_engine(_run)
-
-
-def _identity(image: Optional[Dict[str, Any]]) -> Dict[str, Any]:
-    return {"exists": False} if image is None else {"id": image["Id"]}
 
 
 def _matches_platform(image: Dict[str, Any], platform: Optional[str]) -> bool:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict, List
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
 from provision.agent.docker.engine_api import Engine
-from provision.agent.docker.images import find_image, tag
+from provision.agent.docker.images import find_image, identity_of, tag
 from provision.agent.docker.registries import full_name, is_id, split_name
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
@@ -58,7 +58,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     targets = [full_name(entry, args["tag"]) for entry in args["repository"]]
     holders = {target: find_image(engine, target) for target in targets}
     for target, existing in holders.items():
-        before.append({"name": target, **_identity(existing)})
+        before.append({"name": target, **identity_of(existing)})
         keep = existing is not None and args["existing_images"] == "keep"
         if keep or (existing is not None and existing["Id"] == image["Id"]):
             after.append(before[-1])
@@ -80,7 +80,3 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
 
 
 run = with_engine(_run)
-
-
-def _identity(image: Optional[Dict[str, Any]]) -> Dict[str, Any]:
-    return {"exists": False} if image is None else {"id": image["Id"]}

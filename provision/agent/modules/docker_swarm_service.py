@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Dict, Mapping, Optional, Tuple
 
 from provision.agent.docker.api_versions import SERVICE, require_support
-from provision.agent.docker.connection import COLLECTION, with_engine
+from provision.agent.docker.connection import COLLECTION, diff_of, with_engine
 from provision.agent.docker.convergence import Watch
 from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.agent.docker.registries import accepted_login_header
@@ -165,8 +165,5 @@ def _result(
     if hints:
         result["warnings"] = hints
     if task.diff:
-        result["diff"] = {
-            "before": {key: current for key, (current, _) in changed.items()},
-            "after": {key: requested for key, (_, requested) in changed.items()},
-        }
+        result["diff"] = diff_of(changed)
     return result

@@ -7,6 +7,7 @@ from typing import Any, Dict, Mapping, Optional, Tuple
 from provision.agent.docker.connection import (
     COLLECTION,
     CONNECTION,
+    diff_of,
     respell,
     text_values,
     unquoted_keys,
@@ -170,8 +171,5 @@ def _result(
 ) -> Dict[str, Any]:
     result: Dict[str, Any] = {"changed": bool(changed), "volume": dict(volume or {})}
     if task.diff:
-        result["diff"] = {
-            "before": {key: current for key, (current, _) in changed.items()},
-            "after": {key: requested for key, (_, requested) in changed.items()},
-        }
+        result["diff"] = diff_of(changed)
     return result

@@ -73,13 +73,7 @@ SPEC = Spec(
             default=True,
         ),
         Param("get_checksum", "Return a checksum per file.", type="bool", default=False),
-        Param(
-            "checksum_algorithm",
-            "The checksum's algorithm.",
-            default="sha1",
-            choices=files.ALGORITHMS,
-            aliases=("checksum", "checksum_algo"),
-        ),
+        files.CHECKSUM_ALGORITHM,
         Param("limit", "Stop after this many files.", type="int"),
     ),
     returns=(

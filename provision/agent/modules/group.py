@@ -5,7 +5,7 @@ from __future__ import annotations
 import grp
 from typing import Any, Dict, List, Optional
 
-from provision.agent.spec import Param, Spec
+from provision.agent.spec import STATE, Param, Spec
 from provision.agent.system import accounts
 from provision.agent.task import ModuleTask
 
@@ -14,9 +14,7 @@ SPEC = Spec(
     summary="Manage groups.",
     params=(
         Param("name", "The group.", required=True),
-        Param(
-            "state", "Whether it should exist.", default="present", choices=("absent", "present")
-        ),
+        STATE,
         Param("gid", "Its number.", type="int"),
         Param("system", "Create a system group.", type="bool", default=False),
         Param("non_unique", "Allow a number that another group has.", type="bool", default=False),

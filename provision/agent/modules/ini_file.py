@@ -7,7 +7,7 @@ from typing import Any, Dict, List, Optional
 
 from provision.agent.filesystem import editing, file_info, files, permissions
 from provision.agent.filesystem.ini_document import Document, Options, Section, Style
-from provision.agent.spec import Param, Spec
+from provision.agent.spec import STATE, Param, Spec
 from provision.agent.task import ModuleTask
 
 SPEC = Spec(
@@ -32,9 +32,7 @@ SPEC = Spec(
             ),
             mutually_exclusive=(("value", "values"),),
         ),
-        Param(
-            "state", "Whether it should exist.", default="present", choices=("absent", "present")
-        ),
+        STATE,
         Param(
             "exclusive",
             "Remove other lines of the option. If false, only add or remove this value.",

@@ -9,7 +9,7 @@ import os
 from typing import Any, Dict, List, NamedTuple, Optional
 
 from provision.agent.filesystem import editing, file_info, files, permissions
-from provision.agent.spec import Param, Spec
+from provision.agent.spec import STATE, Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 
 SPEC = Spec(
@@ -29,9 +29,7 @@ SPEC = Spec(
         ),
         Param("path", "The file.", type="path", default="~/.ssh/known_hosts"),
         Param("hash_host", "Hash the host's name.", type="bool", default=False),
-        Param(
-            "state", "Whether it should exist.", default="present", choices=("absent", "present")
-        ),
+        STATE,
     ),
     required_if=(("state", "present", ("key",)),),
     diff=True,

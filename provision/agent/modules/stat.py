@@ -18,13 +18,7 @@ SPEC = Spec(
         Param("path", "The path.", type="path", required=True, aliases=("dest", "name")),
         Param("follow", "Follow a link at path.", type="bool", default=False),
         Param("get_checksum", "Return a regular file's checksum.", type="bool", default=True),
-        Param(
-            "checksum_algorithm",
-            "The checksum's algorithm.",
-            default="sha1",
-            choices=files.ALGORITHMS,
-            aliases=("checksum", "checksum_algo"),
-        ),
+        files.CHECKSUM_ALGORITHM,
         Param(
             "get_mime",
             "Detect the MIME type with the `file` command.",

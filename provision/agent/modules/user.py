@@ -8,7 +8,8 @@ import time
 from typing import Any, Dict, List
 
 from provision.agent.filesystem import safe_path, selinux
-from provision.agent.spec import Param, Spec
+from provision.agent.filesystem.safe_path import without_trailing_slashes
+from provision.agent.spec import STATE, Param, Spec
 from provision.agent.system import accounts
 from provision.agent.task import ModuleTask
 
@@ -20,9 +21,7 @@ SPEC = Spec(
     summary="Manage user accounts.",
     params=(
         Param("name", "The user.", required=True, aliases=("user",)),
-        Param(
-            "state", "Whether it should exist.", default="present", choices=("absent", "present")
-        ),
+        STATE,
         Param("uid", "Its number.", type="int"),
         Param("uid_min", "The lowest number for a new user.", type="int"),
         Param("uid_max", "The highest number for a new user.", type="int"),
@@ -245,22 +244,21 @@ def _differences(task: ModuleTask, account: Any) -> List[str]:
             options += [option, args[key]]
     home = args["home"]
     # usermod drops a slash at the end, so the account would differ in every run.
-    if home is not None and (account is None or _trimmed(account.pw_dir) != _trimmed(home)):
+    if home is not None and (
+        account is None
+        or without_trailing_slashes(account.pw_dir) != without_trailing_slashes(home)
+    ):
         options += ["-d", home]
         if account is not None and args["move_home"]:
             options += _move_options(task, account.pw_dir, home)
     return options
 
 
-def _trimmed(path: str) -> str:
-    return path.rstrip("/") or path[:1]
-
-
 def _move_options(task: ModuleTask, old: str, new: str) -> List[str]:
     """Check the new home first, because usermod changes the account even if it cannot move."""
     if not os.path.exists(old) or task.check:
         return []  # In check mode, an earlier task could have made room.
-    parent = os.path.dirname(_trimmed(new)) or "/"
+    parent = os.path.dirname(without_trailing_slashes(new)) or "/"
     if not os.path.isdir(parent):
         reason = f"because there is no directory {parent}; create it first with the file module"
     elif not os.path.exists(new):

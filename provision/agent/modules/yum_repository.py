@@ -9,7 +9,7 @@ import re
 from typing import Any, Dict
 
 from provision.agent.filesystem import files, permissions
-from provision.agent.spec import Param, Spec
+from provision.agent.spec import STATE, Param, Spec
 from provision.agent.task import ModuleTask
 
 _BOOLEAN_OPTIONS = (
@@ -52,9 +52,7 @@ SPEC = Spec(
     summary="Manage the repositories of dnf and yum.",
     params=(
         Param("name", "The repository's ID.", required=True),
-        Param(
-            "state", "Whether it should exist.", default="present", choices=("absent", "present")
-        ),
+        STATE,
         Param("file", "The file's name without .repo. Default: the repository's ID."),
         Param("reposdir", "The folder.", type="path", default="/etc/yum.repos.d"),
         *_OPTIONS,

@@ -5,13 +5,13 @@ from __future__ import annotations
 import contextlib
 import functools
 import glob
-import grp
 import hashlib
 import os
-import pwd
 import re
 import stat
 from typing import Any, Dict, Iterator, List, NamedTuple, Optional, Sequence, Tuple
+
+from provision.agent.filesystem import file_info
 
 DPKG_RUNS = "/var/lib/provision/dpkg-runs"
 """playbooks/rehearsal/ lets dpkg write a line with the time before and after each of its runs."""
@@ -63,8 +63,6 @@ def read(replacements: Sequence[Sequence[str]], root: str = "") -> Dict[str, Fil
         root: the folder that stands for /.
     """
     reader = _Reader(replacements, root)
-    for function in (_user, _group):
-        function.cache_clear()
     return {path: reader.file(path, status, is_open) for path, status, is_open in _walk(root, "")}
 
 
@@ -96,12 +94,14 @@ class _Reader:
         self._packages = _packages_by_path(root)
         self._dpkg_runs = _dpkg_runs(root)
         self._room = _ALL_TEXTS
+        self._user = functools.lru_cache(maxsize=None)(file_info.user_name)
+        self._group = functools.lru_cache(maxsize=None)(file_info.group_name)
 
     def file(self, path: str, status: os.stat_result, is_open: bool) -> File:
         package, installed = self._packages.get(path, ("", 0))
         file = File(
             mode=stat.filemode(status.st_mode),
-            owner=_user(status.st_uid) + ":" + _group(status.st_gid),
+            owner=self._user(status.st_uid) + ":" + self._group(status.st_gid),
             package=package,
             by_dpkg=any(begin <= status.st_ctime <= end for begin, end in self._dpkg_runs),
             is_private=not (is_open and status.st_mode & stat.S_IROTH),
@@ -171,17 +171,3 @@ def _dpkg_runs(root: str) -> List[Tuple[float, float]]:
             elif begin is not None:
                 runs.append((begin, float(moment)))
     return runs
-
-
-@functools.lru_cache(maxsize=None)
-def _user(number: int) -> str:
-    with contextlib.suppress(KeyError):
-        return pwd.getpwuid(number).pw_name
-    return str(number)
-
-
-@functools.lru_cache(maxsize=None)
-def _group(number: int) -> str:
-    with contextlib.suppress(KeyError):
-        return grp.getgrgid(number).gr_name
-    return str(number)

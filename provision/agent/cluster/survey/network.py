@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 import shutil
@@ -40,9 +39,9 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
         ``is_restricted`` tells whether the kernel has these rules. ``tunnels`` has the ID and the
         port of each VXLAN device that is not Docker's.
     """
-    daemon = _document("/etc/docker/daemon.json")
+    daemon = sources.read_json("/etc/docker/daemon.json")
     root = info.get("DockerRootDir") or docker_root()
-    state = _document(str(root) + "/swarm/docker-state.json")
+    state = sources.read_json(str(root) + "/swarm/docker-state.json")
     swarm = info.get("Swarm") or {}
     addresses = _addresses()
     has_ipv6 = any(":" in row["address"] for row in addresses)
@@ -95,12 +94,9 @@ def _addresses() -> List[Dict[str, Any]]:
 
 
 def _devices(kind: str) -> List[str]:
-    names = (
-        sorted(os.listdir(network.SYS_CLASS_NET)) if os.path.isdir(network.SYS_CLASS_NET) else []
-    )
     return [
         name
-        for name in names
+        for name in sources.list_folder(network.SYS_CLASS_NET)
         if f"DEVTYPE={kind}" in sources.read_lines(f"{network.SYS_CLASS_NET}/{name}/uevent")
     ]
 
@@ -156,10 +152,3 @@ def _package_version() -> str:
 def _search(pattern: str, path: str) -> str:
     match = re.search(pattern, sources.read_text(path))
     return match.group(1) if match else ""
-
-
-def _document(path: str) -> Dict[str, Any]:
-    try:
-        return dict(json.loads(sources.read_text(path)))
-    except (ValueError, TypeError):
-        return {}
