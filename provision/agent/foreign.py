@@ -184,13 +184,11 @@ def _folder(task: ModuleTask) -> Tuple[Optional[str], Optional[str]]:
     if not task.blob:
         return None, None
     if parent and cache_path:
-        try:
+        with suppress(OSError):
             loader.install(task.blob, cache_path, task.args["checksum"])
             _prune(parent)
             if _is_intact(cache_path, task.args["checksum"]):
                 return cache_path, None
-        except OSError:
-            pass
     scratch = loader.unpack_temporary(task.blob)
     return scratch, scratch
 
@@ -200,10 +198,8 @@ def _is_intact(path: str, checksum: str) -> bool:
         if not loader.is_intact(path, checksum):
             return False
         _intact.add(path)
-    try:
+    with suppress(OSError):
         os.utime(path, None)
-    except OSError:
-        pass
     return True
 
 

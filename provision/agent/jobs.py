@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import os
 import signal
+from contextlib import suppress
 from typing import Any, Callable, Dict
 
 from provision.agent.filesystem import safe_path
@@ -53,10 +54,8 @@ def _detach() -> None:
     """Close the agent's files, and reset its signal handlers."""
     for name in os.listdir("/proc/self/fd" if safe_path.CAN_PIN else "/dev/fd"):
         if int(name) > 2:
-            try:
+            with suppress(OSError):  # the descriptor that listdir used is already closed
                 os.close(int(name))
-            except OSError:  # the descriptor that listdir used is already closed
-                pass
     for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGINT):
         signal.signal(number, signal.SIG_DFL)
 

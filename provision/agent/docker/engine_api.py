@@ -261,11 +261,9 @@ class Engine:
             all_headers["Content-Type"] = "application/json"
         elif body is not None:
             all_headers["Content-Type"] = "application/x-tar"
-        try:
+        # The Engine may refuse before it has read everything. Its answer says why.
+        with suppress(BrokenPipeError):
             connection.request(method, target, payload, all_headers)
-        except BrokenPipeError:
-            # The Engine may refuse before it has read everything. Its answer says why.
-            pass
         return connection.getresponse()
 
     def _connect(self) -> HTTPConnection:

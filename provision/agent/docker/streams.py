@@ -6,6 +6,7 @@ import io
 import socket
 import struct
 import threading
+from contextlib import suppress
 from typing import Any, BinaryIO, Callable, Dict, Iterator, List, Mapping, Optional, Tuple
 
 from provision.agent.docker.engine_api import Engine
@@ -60,11 +61,9 @@ def _send_stdin(sock: Any, data: bytes) -> None:
         )
 
     def work() -> None:
-        try:
+        with suppress(OSError):  # the program ended without reading everything
             sock.sendall(data)
             sock.shutdown(socket.SHUT_WR)
-        except OSError:
-            pass  # the program ended without reading everything
 
     threading.Thread(target=work, daemon=True).start()
 
@@ -76,11 +75,10 @@ def frames(file: Any, terminal: bool) -> Iterator[Tuple[bool, bytes]]:
         file: the stream from the Engine.
         terminal: whether the program has a terminal. The stream then has no frames.
     """
-    while terminal:
-        data = file.read1(_CHUNK)
-        if not data:
-            return
-        yield False, data
+    if terminal:
+        for data in iter(lambda: file.read1(_CHUNK), b""):
+            yield False, data
+        return
     while True:
         head = file.read(_FRAME.size)
         if len(head) < _FRAME.size:
@@ -100,11 +98,7 @@ def download(engine: Engine, path: str, file: BinaryIO) -> None:
 
     connection, answer = engine.open("GET", path)
     try:
-        while True:
-            data = answer.read(_CHUNK)
-            if not data:
-                return
-            file.write(data)
+        file.writelines(iter(lambda: answer.read(_CHUNK), b""))
     except HTTPException as error:
         raise engine.unreachable(error) from None
     finally:

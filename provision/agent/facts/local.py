@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+from contextlib import suppress
 from typing import Any, Callable, Dict, List, NamedTuple, Optional, Tuple
 
 from provision.agent.facts import sources
@@ -66,10 +67,8 @@ def collect(
 
 def parse(text: str) -> Any:
     """Parse JSON, or INI as sections with keys. Raises ValueError for anything else."""
-    try:
+    with suppress(ValueError):
         return json.loads(text)
-    except ValueError:
-        pass
     import configparser  # takes 2 ms, and few nodes have such facts
 
     parser = configparser.ConfigParser()

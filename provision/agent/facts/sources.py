@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import time
+from contextlib import suppress
 from typing import Any, Dict, Iterator, List, Sequence, Tuple
 
 from provision.agent.process import which
@@ -72,7 +73,7 @@ class Programs:
             path = which(command[0], path=PATH)
             if path is None or command in self._running:
                 continue
-            try:
+            with suppress(OSError):
                 self._running[command] = subprocess.Popen(
                     [path, *command[1:]],
                     stdin=subprocess.DEVNULL,
@@ -81,8 +82,6 @@ class Programs:
                     env=dict(os.environ, LC_ALL="C"),
                     start_new_session=True,
                 )
-            except OSError:
-                pass
 
     def answer(self, command: Command) -> str:
         """Return a program's output, or "" if it is not installed, failed, or took too long."""

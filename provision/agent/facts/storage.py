@@ -259,12 +259,10 @@ FC_HOSTS = "/sys/class/fc_host"
 
 
 def iscsi() -> Dict[str, Any]:
-    name = ""
     for line in sources.read_lines("/etc/iscsi/initiatorname.iscsi"):
         if line.startswith("InitiatorName="):
-            name = line.partition("=")[2].strip()
-            break
-    return {"iscsi_iqn": name}
+            return {"iscsi_iqn": line.partition("=")[2].strip()}
+    return {"iscsi_iqn": ""}
 
 
 def nvme() -> Dict[str, Any]:

@@ -6,6 +6,7 @@ import os
 import pwd
 import sys
 import time
+from contextlib import suppress
 from typing import Any, Dict
 
 from provision.agent.facts import sources
@@ -91,10 +92,8 @@ def kernel_command_line() -> Dict[str, Any]:
 def chroot() -> Dict[str, Any]:
     """Return whether our root differs from that of process 1, as far as permissions allow."""
     is_chroot = "debian_chroot" in os.environ
-    try:
+    with suppress(OSError):
         is_chroot = is_chroot or not os.path.samestat(os.stat("/"), os.stat("/proc/1/root/."))
-    except OSError:
-        pass
     return {"is_chroot": is_chroot}
 
 

@@ -14,6 +14,7 @@ import tarfile
 import time
 import zipfile
 from contextlib import contextmanager
+from functools import partial
 from typing import (
     IO,
     TYPE_CHECKING,
@@ -178,7 +179,7 @@ def _tar_members(archive: tarfile.TarFile) -> Iterator[Member]:
             info.gid,
             info.uname,
             info.gname,
-            _tar_opener(archive, info),
+            partial(_open_in_tar, archive, info),
         )
     _check_end(archive)
 
@@ -201,14 +202,11 @@ def _check_end(archive: Any) -> None:
             raise tarfile.ReadError(str(error)) from None
 
 
-def _tar_opener(archive: tarfile.TarFile, info: tarfile.TarInfo) -> Callable[[], IO[bytes]]:
-    def open_member() -> IO[bytes]:
-        file = archive.extractfile(info)
-        if file is None:
-            raise ModuleFailed(f"{info.name} in the archive has no content")
-        return file
-
-    return open_member
+def _open_in_tar(archive: tarfile.TarFile, info: tarfile.TarInfo) -> IO[bytes]:
+    file = archive.extractfile(info)
+    if file is None:
+        raise ModuleFailed(f"{info.name} in the archive has no content")
+    return file
 
 
 _ZIP_ENCRYPTED, _ZIP_UTF8 = 0x1, 0x800
@@ -220,7 +218,7 @@ def _zip_members(archive: zipfile.ZipFile) -> Iterator[Member]:
     for info in archive.infolist():
         name = _zip_name(info)
         unix_mode = info.external_attr >> 16
-        open_member = _zip_opener(archive, info)
+        open_member = partial(_open_in_zip, archive, info)
         kind, target = "file", ""
         if name.endswith("/"):
             kind = "directory"
@@ -268,15 +266,12 @@ def _zip_time(info: zipfile.ZipInfo) -> float:
     return time.mktime((*info.date_time, 0, 0, -1))
 
 
-def _zip_opener(archive: zipfile.ZipFile, info: zipfile.ZipInfo) -> Callable[[], IO[bytes]]:
-    def open_member() -> IO[bytes]:
-        if info.flag_bits & _ZIP_ENCRYPTED:
-            raise ModuleFailed(
-                f"'{info.filename}' in the archive is encrypted; set extra_opts to [-P, PASSWORD]"
-            )
-        return archive.open(info)
-
-    return open_member
+def _open_in_zip(archive: zipfile.ZipFile, info: zipfile.ZipInfo) -> IO[bytes]:
+    if info.flag_bits & _ZIP_ENCRYPTED:
+        raise ModuleFailed(
+            f"'{info.filename}' in the archive is encrypted; set extra_opts to [-P, PASSWORD]"
+        )
+    return archive.open(info)
 
 
 FORMATS = ("bz2", "gz", "tar", "xz", "zip")

@@ -51,13 +51,10 @@ UNSAFE_WRITES = Param(
 
 def umask() -> int:
     """Return the process's umask, without changing it if /proc is available."""
-    try:
-        with open("/proc/self/status") as status:
-            for line in status:
-                if line.startswith("Umask:"):
-                    return int(line.split()[1], 8)
-    except OSError:
-        pass
+    with contextlib.suppress(OSError), open("/proc/self/status") as status:
+        for line in status:
+            if line.startswith("Umask:"):
+                return int(line.split()[1], 8)
     value = os.umask(0o022)
     os.umask(value)
     return value
@@ -173,9 +170,7 @@ def validator(task: ModuleTask, command: Optional[str]) -> Optional[Callable[[st
             raise task.fail(
                 f"failed to validate: {command}: exit status {completed.rc}: "
                 f"{(completed.stderr or completed.stdout).strip()[-2000:]}",
-                rc=completed.rc,
-                stdout=completed.stdout,
-                stderr=completed.stderr,
+                **completed._asdict(),
             )
 
     return check

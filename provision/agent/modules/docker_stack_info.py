@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Any, Dict
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
@@ -27,10 +28,8 @@ SPEC = Spec(
 
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     require_manager(engine)
-    service_counts: Dict[str, int] = {}
-    for service in engine.get("/services", {"filters": {"label": [STACK_LABEL]}}):
-        name = service["Spec"]["Labels"][STACK_LABEL]
-        service_counts[name] = service_counts.get(name, 0) + 1
+    services = engine.get("/services", {"filters": {"label": [STACK_LABEL]}})
+    service_counts = Counter(service["Spec"]["Labels"][STACK_LABEL] for service in services)
     results = [
         {"Name": name, "Namespace": "", "Orchestrator": "Swarm", "Services": str(number)}
         for name, number in sorted(service_counts.items())

@@ -40,8 +40,6 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         if completed.rc != 0:
             raise task.fail(
                 f"dpkg --set-selections failed: {completed.stderr.strip()}",
-                rc=completed.rc,
-                stdout=completed.stdout,
-                stderr=completed.stderr,
+                **completed._asdict(),
             )
     return {"changed": before != selection, "before": before, "after": selection}

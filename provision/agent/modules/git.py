@@ -212,8 +212,7 @@ def _archive(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -
     if not path or task.check:
         return result
     kind = _archive_format(task)
-    folder = tempfile.mkdtemp(prefix="provision-git-")
-    try:
+    with tempfile.TemporaryDirectory(prefix="provision-git-") as folder:
         archive = os.path.join(folder, "archive." + kind)
         words = ["archive", f"--format={kind}", f"--output={archive}"]
         words += [f"--prefix={task.args['archive_prefix']}"] if task.args["archive_prefix"] else []
@@ -222,6 +221,4 @@ def _archive(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -
             files.existing_parent(task, path)
             files.replace(path, archive)
             result["changed"] = True
-    finally:
-        shutil.rmtree(folder, ignore_errors=True)
     return result

@@ -99,9 +99,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         raise task.fail(
             f"pip failed with exit status {completed.rc}: {_reason(completed)}",
             cmd=command,
-            rc=completed.rc,
-            stdout=completed.stdout,
-            stderr=completed.stderr,
+            **completed._asdict(),
         )
     word = "uninstalled" if args["state"] == "absent" else "installed"
     changed = f"Successfully {word}" in completed.stdout
@@ -189,9 +187,7 @@ def _make_environment(task: ModuleTask) -> Completed:
     if completed.rc != 0:
         raise task.fail(
             f"cannot create the virtual environment {args['virtualenv']}: {_reason(completed)}",
-            rc=completed.rc,
-            stdout=completed.stdout,
-            stderr=completed.stderr,
+            **completed._asdict(),
         )
     return completed
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import itertools
 import os
-import shutil
 import tempfile
 from typing import Any, Dict, Iterable, Iterator, List, Tuple
 
@@ -115,8 +114,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if "://" in src:
         if task.check:
             return dict(result, changed=True)
-        folder = tempfile.mkdtemp(prefix="provision-unarchive-")
-        try:
+        with tempfile.TemporaryDirectory(prefix="provision-unarchive-") as folder:
             path = os.path.join(folder, "archive")
             request = http_request.Request(
                 src, redirects="all", validate_certs=args["validate_certs"]
@@ -124,8 +122,6 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             http.download(task, request, path)
             result["src"] = http_request.without_password(src)
             return _unpack(task, path, dest, options, result)
-        finally:
-            shutil.rmtree(folder, ignore_errors=True)
     if not os.path.isfile(src):
         if task.accepts_missing:
             return dict(result, changed=True)

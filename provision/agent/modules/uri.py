@@ -6,6 +6,7 @@ import json
 import os
 import time
 import urllib.parse
+from contextlib import suppress
 from typing import Any, Dict, Optional, Tuple
 
 from provision.agent.filesystem import file_info, files, permissions
@@ -204,10 +205,8 @@ def _result(response: http_request.Response, content: bytes) -> Dict[str, Any]:
         result["location"] = urllib.parse.urljoin(response.url, result["location"])
     kind = response.header("content-type").split(";")[0].strip().lower()
     if kind.endswith(("/json", "+json")) or kind == "application/javascript":
-        try:
+        with suppress(ValueError):
             result["json"] = json.loads(content.decode(_charset(response)))
-        except ValueError:
-            pass
     return dict(
         result,
         changed=False,

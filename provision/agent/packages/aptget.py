@@ -76,9 +76,7 @@ def run(
         return completed
     raise task.fail(
         f"apt-get {words[0]} failed: {failure_reason(completed)}",
-        rc=completed.rc,
-        stdout=completed.stdout,
-        stderr=completed.stderr,
+        **completed._asdict(),
         stdout_lines=completed.stdout.splitlines(),
         stderr_lines=completed.stderr.splitlines(),
     )
@@ -113,9 +111,7 @@ def _finish_interrupted(task: ModuleTask, options: Tuple[str, ...], lock_timeout
         raise task.fail(
             "dpkg was interrupted earlier, and dpkg --configure -a fails: "
             + failure_reason(completed),
-            rc=completed.rc,
-            stdout=completed.stdout,
-            stderr=completed.stderr,
+            **completed._asdict(),
         )
 
 
@@ -237,9 +233,7 @@ def update(task: ModuleTask, retries: int, max_delay: int, lock_timeout: int) ->
             time.sleep(min(2**attempt, max_delay))
     raise task.fail(
         f"apt-get update {failure}: {failure_reason(completed)}",
-        rc=completed.rc,
-        stdout=completed.stdout,
-        stderr=completed.stderr,
+        **completed._asdict(),
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import grp
 import os
 import pwd
+from contextlib import suppress
 from typing import Iterator, List, NamedTuple, Optional, Set
 
 from provision.agent.filesystem import safe_path
@@ -25,12 +26,9 @@ class Shadow(NamedTuple):
 
 def _lines(path: str) -> Iterator[List[str]]:
     """Yield the fields of each line, or nothing if the file is not readable."""
-    try:
-        with open(path, encoding="utf-8", errors="surrogateescape") as file:
-            for line in file:
-                yield line.rstrip("\n").split(":")
-    except OSError:
-        pass
+    with suppress(OSError), open(path, encoding="utf-8", errors="surrogateescape") as file:
+        for line in file:
+            yield line.rstrip("\n").split(":")
 
 
 def find(name: str, local: bool = False) -> Optional[pwd.struct_passwd]:
@@ -85,10 +83,8 @@ def missing_groups(groups: List[str]) -> List[str]:
 
 def group_entry(group: str) -> Optional[grp.struct_group]:
     """Return the group with this name or number, or None."""
-    try:
+    with suppress(KeyError):
         return grp.getgrnam(group)
-    except KeyError:
-        pass
     try:
         return grp.getgrgid(int(group))
     except (KeyError, ValueError):
@@ -98,14 +94,11 @@ def group_entry(group: str) -> Optional[grp.struct_group]:
 def default_umask_mode() -> int:
     """Return the mode that useradd gives a new home: HOME_MODE or UMASK of /etc/login.defs."""
     values = {"UMASK": 0o022}
-    try:
-        with open("/etc/login.defs") as file:
-            for line in file:
-                words = line.split()
-                if len(words) >= 2 and words[0] in ("HOME_MODE", "UMASK"):
-                    values[words[0]] = int(words[1], 8)
-    except (OSError, ValueError):
-        pass
+    with suppress(OSError, ValueError), open("/etc/login.defs") as file:
+        for line in file:
+            words = line.split()
+            if len(words) >= 2 and words[0] in ("HOME_MODE", "UMASK"):
+                values[words[0]] = int(words[1], 8)
     return values.get("HOME_MODE", 0o777 & ~values["UMASK"])
 
 

@@ -90,10 +90,7 @@ def _copy(task: ModuleTask, response: Response, file: BinaryIO) -> None:
     length = response.header("content-length")
     total_text = f" of {int(length) / 1e6:.1f}" if length.isdigit() else ""
     last_report = time.monotonic()
-    while True:
-        data = response.stream.read(1 << 16)
-        if not data:
-            return
+    for data in iter(lambda: response.stream.read(1 << 16), b""):
         file.write(data)
         if time.monotonic() - last_report >= 1:
             last_report = time.monotonic()
