@@ -88,7 +88,7 @@ def _run(task: ModuleTask, private_folder: str) -> Dict[str, Any]:
     try:
         if task.args["name"] is None:
             command = _program(task, private_folder)
-            rc, stdout, stderr = process.run(command, None, None, task.env, None, lambda text: None)
+            rc, stdout, stderr = process.run(command, env=task.env)
         else:
             folder, temporary = _folder(task)
             if folder is None:
@@ -133,7 +133,7 @@ def _fork(task: ModuleTask, folder: str, private_folder: str) -> Tuple[int, str,
                 _stop(idle.pop(next(iter(idle))))
             return answer
     # Python does not start in this environment. Without a request, it only says why.
-    return process.run([sys.executable, folder], None, None, task.env, None, lambda text: None)
+    return process.run([sys.executable, folder], env=task.env)
 
 
 def _ask(server: subprocess.Popen[bytes], request: str) -> Optional[Tuple[int, str, str]]:

@@ -40,11 +40,11 @@ _ending_until: Optional[float] = None
 
 def run(
     command: Union[str, List[str]],
-    cwd: Optional[str],
-    stdin: Optional[str],
-    env: Mapping[str, str],
-    executable: Optional[str],
-    emit: Callable[[str], None],
+    cwd: Optional[str] = None,
+    stdin: Optional[str] = None,
+    env: Mapping[str, str] = {},
+    executable: Optional[str] = None,
+    emit: Callable[[str], None] = lambda text: None,
 ) -> Tuple[int, str, str]:
     """Run a program, and return (exit status, stdout, stderr). Raises OSError if it cannot start.
 

@@ -43,7 +43,7 @@ def join(certificates: str, address: str) -> str:
             Path(folder, "key").write_bytes(re.sub(rb"(?m)^([\w-]*: .*)?\n", b"", key.read_bytes()))
             # OpenSSL takes the cross-signed certificate of the new CA for a root.
             Path(folder, "trusted").write_bytes(root.read_bytes() + chain.read_bytes())
-            status, headers, error = process.run(command, folder, None, {}, None, lambda line: None)
+            status, headers, error = process.run(command, folder)
             if not status:
                 return " ".join(re.findall(r"(?im)^grpc-.*", headers))
     raise ModuleFailed(error.strip())

@@ -13,28 +13,13 @@ import struct
 import tarfile
 import time
 import zipfile
+import zlib
 from contextlib import contextmanager
 from functools import partial
-from typing import (
-    IO,
-    TYPE_CHECKING,
-    Any,
-    Callable,
-    Iterable,
-    Iterator,
-    List,
-    NamedTuple,
-    Optional,
-    Tuple,
-    Union,
-)
+from typing import IO, Any, Callable, Iterable, Iterator, List, NamedTuple, Optional, Tuple, Union
 
 from provision.agent.filesystem import files, safe_path
 from provision.agent.task import ModuleFailed, Unsupported
-
-if TYPE_CHECKING:
-    import tarfile
-    import zipfile
 
 
 class Member(NamedTuple):
@@ -78,11 +63,6 @@ def members(source: Source, name: str) -> Iterator[Iterator[Member]]:
         ModuleFailed: the file is not such an archive, or is damaged.
         Unsupported: only the programs tar and unzip can read its compression.
     """
-    import lzma
-    import tarfile
-    import zipfile
-    import zlib
-
     head = _head(source)
     for magic, compression in _OTHER_COMPRESSIONS:
         if head.startswith(magic):
@@ -133,9 +113,6 @@ def _head(source: Source) -> bytes:
 
 def _is_zip(source: Source) -> bool:
     """Return whether a file is a zip archive, and not a tar archive that ends with one."""
-    import tarfile
-    import zipfile
-
     if not zipfile.is_zipfile(source):
         return False
     try:
@@ -146,8 +123,6 @@ def _is_zip(source: Source) -> bool:
 
 
 def _open_tar(source: Source) -> tarfile.TarFile:
-    import tarfile
-
     _rewind(source)
     return tarfile.open(source) if isinstance(source, str) else tarfile.open(fileobj=source)
 

@@ -160,7 +160,6 @@ def finish(
 def _make_folder(task: ModuleTask, folder: str) -> None:
     """Create the file's folder. ``owner`` and ``group`` apply only to the file."""
     try:
-        if not os.path.isdir(folder):
-            safe_path.make_directories(folder)
+        safe_path.make_directories(folder)
     except OSError as error:
         raise task.fail(f"cannot create the directory {folder}: {error.strerror}") from None

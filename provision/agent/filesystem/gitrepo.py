@@ -131,15 +131,12 @@ class Repository:
         words = ["clone", "--origin", self.remote]
         words += ["--bare"] if args["bare"] else ["--no-checkout", f"--config={_UNFINISHED}=true"]
         words += ["--reference", args["reference"]] if args["reference"] else []
-        words += (
-            [f"--separate-git-dir={args['separate_git_dir']}"]
-            if self._has_separate_git_dir()
-            else []
-        )
+        if args["separate_git_dir"] is not None:
+            words += [f"--separate-git-dir={args['separate_git_dir']}"]
         is_named_ref = self.version != "HEAD" and not _SHA.match(self.version)
         if args["depth"] and args["depth"] > 0:
             words += ["--depth", str(args["depth"])]
-        if (args["depth"] or args["single_branch"]) and is_named_ref and self._remote_has_version():
+        if (args["depth"] or args["single_branch"]) and is_named_ref and self.remote_head():
             words += ["--branch", self.version]
         words += ["--single-branch"] if args["single_branch"] else []
         safe_path.make_directories(os.path.dirname(self.dest) or ".")
@@ -155,12 +152,6 @@ class Repository:
             self.fetch()
         if not args["bare"]:
             self.switch(force=True)
-
-    def _has_separate_git_dir(self) -> bool:
-        return self.args["separate_git_dir"] is not None
-
-    def _remote_has_version(self) -> bool:
-        return self.remote_head() is not None
 
     def set_url(self) -> bool:
         """Set the remote's URL to repo, and return whether it has changed."""

@@ -349,7 +349,7 @@ def change_flags(path: str, text: str) -> None:
 
 def _run_program(command: "list[str]", must: bool = False) -> Optional[str]:
     try:
-        rc, out, err = process.run(command, None, None, {}, None, lambda text: None)
+        rc, out, err = process.run(command)
     except OSError:
         return None
     if rc and must:

@@ -52,9 +52,7 @@ def change(path: str, context: str, follow: bool) -> None:
 
 def _policy_context(path: str) -> List[str]:
     try:
-        rc, out, _ = process.run(
-            ["matchpathcon", "-n", path], None, None, {}, None, lambda text: None
-        )
+        rc, out, _ = process.run(["matchpathcon", "-n", path])
     except OSError:
         rc, out = 127, ""
     parts = out.strip().split(":", 3)

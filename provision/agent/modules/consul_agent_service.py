@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Dict, Mapping, Tuple
+from typing import Any, Dict, Mapping
 
 from provision.agent.consul.agent import (
     deregister_service,
@@ -74,7 +74,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             deregister_service(consul, identity)
         return registration_result(task, "service", "remove" if current else None, current, None)
     requested = _requested_definition(args, identity)
-    if current is not None and not _differences(current, requested):
+    if current is not None and not _differs(current, requested):
         return registration_result(task, "service", None, current, current)
     # A registration replaces the previous one, so repeat the settings that the task omits.
     kept_settings = {key: current[key] for key in _KEPT_KEYS if current.get(key)} if current else {}
@@ -103,10 +103,7 @@ def _requested_definition(args: Mapping[str, Any], identity: str) -> Dict[str, A
     return {key: value for key, value in definition.items() if value is not None}
 
 
-def _differences(
-    current: Mapping[str, Any], requested: Mapping[str, Any]
-) -> Dict[str, Tuple[Any, Any]]:
-    differences = {}
+def _differs(current: Mapping[str, Any], requested: Mapping[str, Any]) -> bool:
     for key, value in requested.items():
         current_value = current.get(_DESCRIBED_KEYS.get(key, key))
         if key == "Tags":
@@ -114,5 +111,5 @@ def _differences(
         else:
             is_same = current_value == value
         if not is_same and (current_value or value):
-            differences[key] = (current_value, value)
-    return differences
+            return True
+    return False

@@ -45,7 +45,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     if image is None:
         return _result(task, {}, [], [], [])
     if task.check:
-        deleted, untagged = _predict_removal(image, name, args["force"])
+        deleted, untagged = _predict_removal(image, name)
     else:
         query = {"force": args["force"], "noprune": not args["prune"]}
         answer = engine.delete(f"/images/{name}", query)
@@ -57,7 +57,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
 run = with_engine(_run)
 
 
-def _predict_removal(image: Dict[str, Any], name: str, force: bool) -> Any:
+def _predict_removal(image: Dict[str, Any], name: str) -> Any:
     tags = image.get("RepoTags") or []
     if is_id(name):
         return [image["Id"]], tags

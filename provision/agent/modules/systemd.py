@@ -63,13 +63,4 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         if args["state"] or args["enabled"] is not None or args["masked"] is not None:
             raise task.fail("state, enabled and masked need name")
         return {"changed": False, "name": None, "status": {}}
-    return systemd.converge(
-        task,
-        args["name"],
-        args["state"],
-        args["enabled"],
-        args["masked"],
-        args["scope"],
-        args["no_block"],
-        args["force"],
-    )
+    return systemd.converge(task, manager)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import os
 import re
 import socket
@@ -185,9 +184,7 @@ def _connects(args: Dict[str, Any], pattern: Any, result: Dict[str, Any]) -> boo
             connection.settimeout(max(0.01, deadline - time.monotonic()))
             try:
                 received = connection.recv(4096)
-            except OSError as error:
-                if error.errno == errno.EINTR:
-                    continue
+            except OSError:
                 break
             if not received:
                 break

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict
 
 from provision.agent.task import Completed, ModuleTask
 
@@ -114,16 +114,7 @@ STATES = ("reloaded", "restarted", "started", "stopped")
 _RUNNING = ("active", "activating", "reloading")
 
 
-def converge(
-    task: ModuleTask,
-    name: str,
-    state: Optional[str],
-    enabled: Optional[bool],
-    masked: Optional[bool] = None,
-    scope: str = "system",
-    no_block: bool = False,
-    force: bool = False,
-) -> Dict[str, Any]:
+def converge(task: ModuleTask, manager: Systemd) -> Dict[str, Any]:
     """Mask, enable and start a unit (or the opposite), skipping steps that are not needed.
 
     Returns:
@@ -133,6 +124,9 @@ def converge(
         ModuleFailed: there is no such unit, or systemctl failed. If a unit does not start, the
             message contains its last log lines.
     """
+    name, state, enabled, masked = (
+        task.args[key] for key in ("name", "state", "enabled", "masked")
+    )
     if any(character in name for character in "*?["):
         # An empty variable in "{{ app }}*" would stop every service, including sshd.
         stops_all = state in ("stopped", "restarted") and name[0] in "*?["
@@ -145,7 +139,6 @@ def converge(
         task.tolerate(
             f"'{name}' is a pattern, which Ansible refuses; loop over the units' names instead"
         )
-    manager = Systemd(task, scope)
     unit = full_name(name)
     status = manager.describe(unit)
     is_running = "ActiveState" in status
@@ -165,14 +158,13 @@ def converge(
         # An earlier task would have installed it.
         result.update(changed=True, warnings=[f"there is no unit {unit} yet"])
         return result
-    options = (["--no-block"] if no_block else [], ["--force"] if force else [])
-    mask_changed = _mask(task, manager, unit, status, masked, result)
+    mask_changed = _mask(task, manager, unit, status, result)
     if mask_changed and not task.check:
         status = manager.describe(unit)
     if enabled is not None:
-        _enable(task, manager, unit, status, enabled, options[1], result)
+        _enable(task, manager, unit, status, result)
     if state is not None and is_running:
-        _start(task, manager, unit, status, state, options[0], result)
+        _start(task, manager, unit, status, result)
     elif state is not None:
         _skip_start(task, manager, unit, state, result)
     return result
@@ -193,13 +185,9 @@ def _skip_start(
 
 
 def _mask(
-    task: ModuleTask,
-    manager: Systemd,
-    unit: str,
-    status: Dict[str, str],
-    masked: Optional[bool],
-    result: Dict[str, Any],
+    task: ModuleTask, manager: Systemd, unit: str, status: Dict[str, str], result: Dict[str, Any]
 ) -> bool:
+    masked = task.args["masked"]
     is_masked = status.get("LoadState") == "masked" or status.get("UnitFileState") in (
         "masked",
         "masked-runtime",
@@ -213,14 +201,10 @@ def _mask(
 
 
 def _enable(
-    task: ModuleTask,
-    manager: Systemd,
-    unit: str,
-    status: Dict[str, str],
-    enabled: bool,
-    force: List[str],
-    result: Dict[str, Any],
+    task: ModuleTask, manager: Systemd, unit: str, status: Dict[str, str], result: Dict[str, Any]
 ) -> None:
+    enabled = task.args["enabled"]
+    force = ["--force"] if task.args["force"] else []
     state = status.get("UnitFileState", "")
     if state in ("", "generated"):
         # Only is-enabled reports the state of a unit that was generated from an init script.
@@ -242,14 +226,10 @@ def _enable(
 
 
 def _start(
-    task: ModuleTask,
-    manager: Systemd,
-    unit: str,
-    status: Dict[str, str],
-    state: str,
-    no_block: List[str],
-    result: Dict[str, Any],
+    task: ModuleTask, manager: Systemd, unit: str, status: Dict[str, str], result: Dict[str, Any]
 ) -> None:
+    state = task.args["state"]
+    no_block = ["--no-block"] if task.args["no_block"] else []
     result["state"] = "stopped" if state == "stopped" else "started"
     running = status.get("ActiveState") in _RUNNING
     action = ""

@@ -20,9 +20,7 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
     answer: Dict[str, Any] = {}
     if request:
         command = [sys.executable, "-Ic", request["program"]]
-        status, output, errors = process.run(
-            command, None, json.dumps(request["input"]), {}, None, lambda line: None
-        )
+        status, output, errors = process.run(command, stdin=json.dumps(request["input"]))
         reason = errors.strip().rpartition("\n")[2]
         answer = {"conflicts": ["It cannot be read: " + reason]} if status else json.loads(output)
     swarm = info.get("Swarm") or {}

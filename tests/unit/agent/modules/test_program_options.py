@@ -101,13 +101,13 @@ def test_apt_refuses_a_star_among_other_names(call: Any, words: list[str]) -> No
     ],
 )
 def test_a_unit_counts_as_enabled_if_a_link_starts_it_at_boot(
-    monkeypatch: pytest.MonkeyPatch, output: str, is_enabled: bool
+    call: Any, monkeypatch: pytest.MonkeyPatch, output: str, is_enabled: bool
 ) -> None:
     status = {"LoadState": "loaded", "UnitFileState": output.split(maxsplit=1)[0]}
     monkeypatch.setattr(systemd.Systemd, "describe", lambda *_: status)
     monkeypatch.setattr(systemd.Systemd, "control", lambda *_: Completed(0, output, ""))
     for enabled in (True, False):
-        result = systemd.converge(ModuleTask({}, check=True), "a", None, enabled)
+        result = call("systemd", name="a", enabled=enabled, check=True)
         assert result["changed"] is (enabled != is_enabled)
 
 
@@ -130,11 +130,11 @@ def test_sysctl_reloads_a_value_that_only_the_file_has(call: Any, tmp_path: Path
         assert call("sysctl", check=True, **args)["changed"] is differs
 
 
-def test_an_init_script_can_be_enabled(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_init_script_can_be_enabled(call: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     status = {"LoadState": "loaded", "UnitFileState": "generated"}
     monkeypatch.setattr(systemd.Systemd, "show", lambda *_: status)
     monkeypatch.setattr(systemd.Systemd, "control", lambda *_: Completed(1, "disabled\n", ""))
-    assert systemd.converge(ModuleTask({}, check=True), "a", None, True)["changed"]
+    assert call("systemd", name="a", enabled=True, check=True)["changed"]
 
 
 def test_sysctl_predicts_no_change_of_an_ignored_read_only_value(call: Any, tmp_path: Path) -> None:
