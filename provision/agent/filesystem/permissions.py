@@ -34,6 +34,10 @@ PARAMS = (
 )
 
 
+_Changes = Dict[str, Tuple[Any, Any]]
+"""The current and the requested value of each attribute that differs."""
+
+
 class Change(NamedTuple):
     """The permission changes that were made, or would be made in check mode."""
 
@@ -154,19 +158,19 @@ def apply(path: str, args: Mapping[str, Any], check: bool, follow: bool = True) 
 def _apply(path: str, name: str, args: Mapping[str, Any], check: bool, follow: bool) -> Change:
     """Do the work of ``apply``. ``name`` is the path in messages."""
     info = os.stat(path) if follow else os.lstat(path)
-    before: Dict[str, Any] = {}
-    after: Dict[str, Any] = {}
     try:
-        _apply_owner(path, args, check, follow, info, before, after)
-        if after and not check:
+        changes = _apply_owner(path, args, check, follow, info)
+        if changes and not check:
             # chown clears set-ID bits. A symbolic mode must not restore them for the new owner.
             info = os.stat(path, follow_symlinks=follow)
-        _apply_mode(path, args, check, follow, info, before, after)
-        _apply_context(path, name, args, check, follow, before, after)
+        changes.update(_apply_mode(path, args, check, info))
+        changes.update(_apply_context(path, name, args, check, follow))
     except OSError as error:
         raise _failure(name, error) from None
-    _apply_flags(path, name, args, check, info, before, after)
-    return Change(bool(after), before, after)
+    changes.update(_apply_flags(path, name, args, check, info))
+    before = {key: current for key, (current, _) in changes.items()}
+    after = {key: requested for key, (_, requested) in changes.items()}
+    return Change(bool(changes), before, after)
 
 
 def _failure(path: str, error: OSError) -> ModuleFailed:
@@ -232,86 +236,65 @@ def diff(path: str, change: Change) -> Dict[str, Any]:
 
 
 def _apply_owner(
-    path: str,
-    args: Mapping[str, Any],
-    check: bool,
-    follow: bool,
-    info: os.stat_result,
-    before: Dict[str, Any],
-    after: Dict[str, Any],
-) -> None:
+    path: str, args: Mapping[str, Any], check: bool, follow: bool, info: os.stat_result
+) -> _Changes:
+    changes: _Changes = {}
     uid, gid = _requested_ids(args) if check else ids(args)
     if uid not in (-1, info.st_uid):
-        before["owner"], after["owner"] = info.st_uid, args["owner"] if uid is None else uid
+        changes["owner"] = info.st_uid, args["owner"] if uid is None else uid
     if gid not in (-1, info.st_gid):
-        before["group"], after["group"] = info.st_gid, args["group"] if gid is None else gid
-    if after and uid is not None and gid is not None and not check:
+        changes["group"] = info.st_gid, args["group"] if gid is None else gid
+    if changes and uid is not None and gid is not None and not check:
         os.chown(path, uid, gid, follow_symlinks=follow)
+    return changes
 
 
-def _apply_mode(
-    path: str,
-    args: Mapping[str, Any],
-    check: bool,
-    follow: bool,
-    info: os.stat_result,
-    before: Dict[str, Any],
-    after: Dict[str, Any],
-) -> None:
+def _apply_mode(path: str, args: Mapping[str, Any], check: bool, info: os.stat_result) -> _Changes:
     # Symbolic links have no mode of their own on Linux.
     if args.get("mode") in (None, "") or stat.S_ISLNK(info.st_mode):
-        return
+        return {}
     current_mode = stat.S_IMODE(info.st_mode)
     bits = modes.parse_mode(args["mode"], current_mode, stat.S_ISDIR(info.st_mode))
-    if bits != current_mode:
-        before["mode"], after["mode"] = f"{current_mode:04o}", f"{bits:04o}"
-        if not check:
-            os.chmod(path, bits)
+    if bits == current_mode:
+        return {}
+    if not check:
+        os.chmod(path, bits)
+    return {"mode": (f"{current_mode:04o}", f"{bits:04o}")}
 
 
 def _apply_context(
-    path: str,
-    name: str,
-    args: Mapping[str, Any],
-    check: bool,
-    follow: bool,
-    before: Dict[str, Any],
-    after: Dict[str, Any],
-) -> None:
+    path: str, name: str, args: Mapping[str, Any], check: bool, follow: bool
+) -> _Changes:
     if all(args.get(name) in (None, "") for name in selinux.PARTS):
-        return
+        return {}
     current_context = selinux.context_of(path, follow)
     context = selinux.requested_context(name, args, current_context)
-    if context is not None and context != current_context:
-        before["secontext"], after["secontext"] = current_context, context
-        if not check:
-            selinux.change(path, context, follow)
+    if context is None or context == current_context:
+        return {}
+    if not check:
+        selinux.change(path, context, follow)
+    return {"secontext": (current_context, context)}
 
 
 def _apply_flags(
-    path: str,
-    name: str,
-    args: Mapping[str, Any],
-    check: bool,
-    info: os.stat_result,
-    before: Dict[str, Any],
-    after: Dict[str, Any],
-) -> None:
+    path: str, name: str, args: Mapping[str, Any], check: bool, info: os.stat_result
+) -> _Changes:
     """Set the flags last, because an immutable file cannot be changed. Links have no flags."""
     text = args.get("attributes")
     if text in (None, "") or stat.S_ISLNK(info.st_mode):
-        return
+        return {}
     # lsattr and chattr do not follow links, and a pinned path is a link.
     with safe_path.pinned_name(os.path.realpath(path)) as file:
         current_flags = flags_of(file) or ""
         requested = wanted_flags(text, current_flags)
-        if set(requested) != set(current_flags):
-            before["attributes"], after["attributes"] = current_flags, text
-            if not check:
-                try:
-                    change_flags(file, text)
-                except ModuleFailed as error:
-                    raise ModuleFailed(error.message.replace(file, name), path=name) from None
+        if set(requested) == set(current_flags):
+            return {}
+        if not check:
+            try:
+                change_flags(file, text)
+            except ModuleFailed as error:
+                raise ModuleFailed(error.message.replace(file, name), path=name) from None
+    return {"attributes": (current_flags, text)}
 
 
 FLAGS_CHANGE = re.compile(r"^([-+=]?)([A-Za-z]*)$")
