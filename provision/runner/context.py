@@ -136,12 +136,16 @@ class TaskContext:
         reply = self.session.call(request)
         return self.result_of(reply), reply.blob
 
+    def arguments_for(self, module: str, args: Mapping[str, Any]) -> dict[str, Any]:
+        """Validate arguments for one of provision's modules, and add its defaults."""
+        spec = self.run.catalog.own(module)
+        assert spec is not None
+        return spec.validate(args)
+
     def exists(self, path: str) -> bool:
         """Return whether a path exists on the node. Raises TaskFailed or Unreachable."""
-        spec = self.run.catalog.own("stat")
-        assert spec is not None
         args = {"path": path, "get_checksum": False, "get_mime": False, "get_attributes": False}
-        result = self.call("stat", spec.validate(args))
+        result = self.call("stat", self.arguments_for("stat", args))
         if result.get("failed"):
             raise TaskFailed(str(result.get("msg")), at=self.task.at)
         return bool(result["stat"]["exists"])

@@ -13,7 +13,7 @@ from provision.inventory.consul import ClusterConsul
 from provision.inventory.sources import STRICT_HINT
 from provision.inventory.variable_files import read_yaml
 from provision.playbook.catalog import Catalog
-from provision.playbook.model import Playbook
+from provision.playbook.model import Playbook, Task
 from provision.runner import private_values
 from provision.runner.connections.cache import Connections
 from provision.runner.connections.resolver import LOCAL_NAMES
@@ -168,6 +168,11 @@ class RunState:
                 raise InventoryError(message, at=at, hint=hint)
             if self.options.unknown_names != "ignore":
                 self.warn(f"{message}: {hint}" if hint else message, at)
+
+    def has_no_log(self, task: Task) -> bool:
+        """Return whether a task hides its data. A template may be true for some hosts."""
+        no_log = task.settings.no_log
+        return self.options.no_log if no_log is None else no_log is not False
 
     def tally(self, host: str) -> Tally:
         """Return a host's line in the recap."""

@@ -220,9 +220,7 @@ class _Connection:
         Path(_text(out_path)).write_bytes(content)
 
     def _arguments(self, module: str, **arguments: Any) -> dict[str, Any]:
-        spec = self.context.run.catalog.own(module)
-        assert spec is not None
-        return spec.validate(arguments)
+        return self.context.arguments_for(module, arguments)
 
     def _check(self, result: Result) -> None:
         if result.get("failed"):

@@ -238,7 +238,7 @@ def _read_small(context: TaskContext, part: Part) -> Content:
 def _link_args(context: TaskContext, path: str, dest: str) -> dict[str, Any]:
     args = {"path": dest, "state": "link", "src": str(Path(path).readlink())}
     owner = {name: context.args[name] for name in ("owner", "group") if context.args[name]}
-    return _validate_for_file(context, {**args, **owner, "force": True, "follow": False})
+    return context.arguments_for("file", {**args, **owner, "force": True, "follow": False})
 
 
 def _folder_args(context: TaskContext) -> dict[str, Any]:
@@ -246,13 +246,7 @@ def _folder_args(context: TaskContext) -> dict[str, Any]:
     args = context.args
     attributes = {"mode": args["directory_mode"], "owner": args["owner"], "group": args["group"]}
     attributes = {name: value for name, value in attributes.items() if value is not None}
-    return _validate_for_file(context, {"path": "/", "state": "directory", **attributes})
-
-
-def _validate_for_file(context: TaskContext, args: dict[str, Any]) -> dict[str, Any]:
-    spec = context.run.catalog.own("file")
-    assert spec is not None
-    return spec.validate(args)
+    return context.arguments_for("file", {"path": "/", "state": "directory", **attributes})
 
 
 class _Pipeline:

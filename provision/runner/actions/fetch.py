@@ -18,11 +18,8 @@ def run(context: TaskContext) -> Result:
     dest = _destination(context, src)
     if context.check:
         return {"changed": False, "skipped": True, "msg": "fetch is skipped in check mode"}
-    spec = context.run.catalog.own("slurp")
-    assert spec is not None
-    slurp_result, content = context.call_with_blob(
-        "slurp", spec.validate({"src": src, "as_blob": True})
-    )
+    slurp_args = context.arguments_for("slurp", {"src": src, "as_blob": True})
+    slurp_result, content = context.call_with_blob("slurp", slurp_args)
     if slurp_result.get("failed"):
         if args["fail_on_missing"]:
             return {**slurp_result, "file": src}

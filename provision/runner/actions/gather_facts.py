@@ -77,9 +77,7 @@ def _gather(context: TaskContext) -> Result:
         facts = {"ansible_" + name: value for name, value in session.facts.items()}
         facts.update(gather_subset=["all"], module_setup=True)
         return {"changed": False, "ansible_facts": facts}
-    spec = context.run.catalog.own("setup")
-    assert spec is not None
-    return context.call("setup", spec.validate(args))
+    return context.call("setup", context.arguments_for("setup", args))
 
 
 ACTION = Action(

@@ -77,11 +77,9 @@ def _run_test_command(context: TaskContext) -> None:
 
 
 def _shell(context: TaskContext, line: str) -> str:
-    spec = context.run.catalog.own("shell")
-    assert spec is not None
     on_output, context.on_output = context.on_output, None  # hide the output of these commands
     try:
-        result = context.call("shell", spec.validate({"cmd": line}), timeout=30)
+        result = context.call("shell", context.arguments_for("shell", {"cmd": line}), timeout=30)
     finally:
         context.on_output = on_output
     if result.get("failed") or result.get("rc"):

@@ -39,9 +39,7 @@ def run(context: TaskContext) -> Result:
         return folder
     try:
         remote_path = f"{folder['path']}/{path.name}"
-        spec = context.run.catalog.own("copy")
-        assert spec is not None
-        copy_args = spec.validate({"dest": remote_path, "mode": "0700"})
+        copy_args = context.arguments_for("copy", {"dest": remote_path, "mode": "0700"})
         copy_result = send(context, Content(content), path, copy_args)
         if copy_result.get("failed"):
             return copy_result
@@ -66,10 +64,8 @@ def _split(line: str) -> tuple[str, str]:
 
 
 def _call(context: TaskContext, module: str, **args: Any) -> Result:
-    spec = context.run.catalog.own(module)
-    assert spec is not None
     args = {name: value for name, value in args.items() if value is not None}
-    return context.call(module, spec.validate(args))
+    return context.call(module, context.arguments_for(module, args))
 
 
 ACTION = Action(

@@ -69,10 +69,8 @@ def run(context: TaskContext) -> Result:
         rsync_context = replace(
             context, connect=lambda: Connection(controller), opened=None, _connection=None
         )
-    spec = context.run.catalog.own("command")
-    assert spec is not None
     paths = (local, remote) if pushes else (remote, local)
-    command_args = spec.validate({"argv": [*command, "--", *paths]})
+    command_args = context.arguments_for("command", {"argv": [*command, "--", *paths]})
     rsync = rsync_context.call("command", command_args, check=False)
     output = str(rsync.get("stdout", ""))
     result: Result = {"cmd": shlex.join(rsync.get("cmd") or command), "rc": rsync.get("rc")}

@@ -15,6 +15,7 @@ from provision.errors import nearest
 from provision.runner import private_values
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
+from provision.templating.failures import type_name
 
 Options = Mapping[str, Mapping[str, Any]]
 
@@ -183,8 +184,8 @@ def _check_type(name: str, option: Mapping[str, Any], values: dict[str, Any]) ->
 
 def _type_error(name: str, value: Any, kind: str) -> str:
     """Return Ansible's exact message for a wrong type, because role tests check for it."""
-    actual = next((base for base in (str, dict, list) if isinstance(value, base)), type(value))
-    return f"argument '{name}' is of type {actual.__name__} and we were unable to convert to {kind}"
+    actual = type_name(value)
+    return f"argument '{name}' is of type {actual} and we were unable to convert to {kind}"
 
 
 def _reason(option: Mapping[str, Any], error: ArgumentError) -> str:

@@ -143,7 +143,7 @@ class PlaybookObjects:
                 mappings = _mappings(self._run.read_yaml(Path(task.at.file)))
                 self._sources[task.at.file] = {mapping.at: mapping for mapping in mappings}
         source = self._sources[task.at.file].get(task.at)
-        if source is None or "hosts" in source or self._has_no_log(task):
+        if source is None or "hosts" in source or self._run.has_no_log(task):
             return {"name": str(task.title), str(task.module or task.action): None}
         keywords = {key: value for key, value in source.items() if key != "module_defaults"}
         return dict(as_written(self._without_secrets(keywords, task)))
@@ -251,7 +251,7 @@ class PlaybookObjects:
             notify=task.notify or task.settings.notify,
             vars=task.own_vars,
         )
-        if self._has_no_log(task):
+        if self._run.has_no_log(task):
             keywords.update(dict.fromkeys(_HIDDEN_BY_NO_LOG))
             keywords.update(args={}, loop=task.loop and HIDDEN, no_log=True)
         keywords = {key: self._without_secrets(value, task) for key, value in keywords.items()}
@@ -270,11 +270,6 @@ class PlaybookObjects:
         }
         keywords = {name: getattr(settings, name) for name in _INHERITED}
         return keywords | {key: value for key, value in defaults.items() if keywords[key] is None}
-
-    def _has_no_log(self, task: Task) -> bool:
-        """Return whether a task hides its data. A template may be true for some hosts."""
-        no_log = task.settings.no_log
-        return self._run.options.no_log if no_log is None else no_log is not False
 
     def _without_secrets(self, value: Any, task: Task) -> Any:
         if not value:

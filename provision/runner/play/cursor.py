@@ -70,6 +70,10 @@ class Step:
     extras: Extras
     handler: bool = False
 
+    def is_same(self, other: Step) -> bool:
+        """Return whether another step has the same task at the same position."""
+        return self.task is other.task and self.path == other.path
+
 
 @dataclass(eq=False, repr=False)
 class _Frame:

@@ -33,7 +33,7 @@ def render_keywords(
         PlaybookError: A template renders to a value that is invalid for its keyword.
     """
     templates = {name: getattr(play, name) for name in _RENDERED_KEYWORDS}
-    templates = {name: value for name, value in templates.items() if _contains_template(value)}
+    templates = {name: value for name, value in templates.items() if is_template(value)}
     if not templates:
         return play
     scope = play_scope(play, templar, magic, extra_vars)
@@ -41,9 +41,7 @@ def render_keywords(
     keywords: dict[str, Any] = {}
     for name, template in templates.items():
         at = location_of(template) or play.at
-        value = templar.render(
-            list(template) if isinstance(template, tuple) else template, scope, at=at
-        )
+        value = templar.render(template, scope, at=at)
         if value is OMIT and name != "hosts":
             keywords[name] = _DEFAULTS[name]
             continue
@@ -57,12 +55,6 @@ def render_keywords(
         hosts = keywords.get("hosts", play.hosts)
         keywords["name"] = ",".join(hosts) if isinstance(hosts, list) else hosts
     return replace(play, **keywords)
-
-
-def _contains_template(value: Any) -> bool:
-    if isinstance(value, (list, tuple)):
-        return any(_contains_template(entry) for entry in value)
-    return is_template(value)
 
 
 def play_scope(

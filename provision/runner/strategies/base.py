@@ -200,9 +200,7 @@ class Strategy(ABC):
         if not hosts and task_id in self._started_tasks:
             return
         self._started_tasks.add(task_id)
-        no_log = task.settings.no_log
-        # A template may have a different value for each host, so it counts as true.
-        no_log = self.run.options.no_log if no_log is None else no_log is not False
+        no_log = self.run.has_no_log(task)
         self.run.publish(
             TaskStarted(
                 task_id=task_id,

@@ -38,11 +38,7 @@ class Linear(Strategy):
                 return
             first_step = min(steps.values(), key=lambda step: step.path)
             self._run_on_all(
-                {
-                    host: step
-                    for host, step in steps.items()
-                    if step.path == first_step.path and step.task is first_step.task
-                }
+                {host: step for host, step in steps.items() if step.is_same(first_step)}
             )
 
     def _run_on_all(self, steps: dict[str, Step]) -> None:

@@ -176,7 +176,7 @@ class Lookahead:
             turn: The step that the batch is running.
         """
         with self._lock:
-            if self._turn is None or not _is_same(turn, self._turn):
+            if self._turn is None or not turn.is_same(self._turn):
                 self._begin(turn)
             if step.path > self._horizon and not self._is_blocked:
                 if all(self._reaches(host, step) for host in self._reached):
@@ -188,7 +188,7 @@ class Lookahead:
     def is_examined(self, turn: Step, step: Step) -> bool:
         """Return whether ``is_controller_settled`` has checked a step's template on all hosts."""
         with self._lock:
-            is_current = self._turn is not None and _is_same(turn, self._turn)
+            is_current = self._turn is not None and turn.is_same(self._turn)
             return is_current and step.path < self._horizon
 
     def _begin(self, turn: Step) -> None:
@@ -204,7 +204,7 @@ class Lookahead:
         """Return whether a host gets to a step, or past it, without writing to the controller."""
         step: Step | None = self._reached[host]
         # Hosts that have included different files have different tasks at the same position.
-        while step is not None and step.path <= goal.path and not _is_same(step, goal):
+        while step is not None and step.path <= goal.path and not step.is_same(goal):
             step = next(self._walks[host], None)
         if step is not None:
             self._reached[host] = step
@@ -235,7 +235,3 @@ class Lookahead:
         except Exception:  # noqa: BLE001  it is raised again when it is the task's turn
             return False
         return not self.must_await_result(preparation)
-
-
-def _is_same(step: Step, other: Step) -> bool:
-    return step.task is other.task and step.path == other.path

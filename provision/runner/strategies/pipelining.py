@@ -150,8 +150,7 @@ class Pipeline:
         sent = self._sent.get(host)
         if not sent:
             return False
-        first = sent[0].step
-        return first.task is step.task and first.path == step.path
+        return sent[0].step.is_same(step)
 
     def run(self, host: str, step: Step) -> Outcome:
         """Run a task on a host."""

@@ -123,7 +123,7 @@ class TaskExecutor:
 
     def _note_derived_names(self) -> None:
         """Treat the variables that the task sets as secret if it has read a secret."""
-        names = [self.task.register] if self.task.register else list(self.task.projections)
+        names = self.task.registered_names
         if self.task.action == "set_fact":
             names += [name for update in self.outcome.updates for name in update.facts]
             if any(update.cacheable for update in self.outcome.updates):
@@ -196,7 +196,7 @@ class TaskExecutor:
         outcome = self.outcome
         included_before = len(outcome.included)
         result = self._run_turn(scope, item.variables)
-        result.update(item.registered)
+        result.update(item.variables)
         label = self._label(item, scope, result)
         for included in outcome.included[included_before:]:
             included.label = label

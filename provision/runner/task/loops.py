@@ -28,13 +28,11 @@ class Item:
     """One item of a loop.
 
     Parameters:
-        variables: The variables that the item adds for the task.
-        registered: Keys that are added to the item's result.
+        variables: The variables that the item adds for the task, and to its result.
     """
 
     loop: Loop
     variables: dict[str, Any]
-    registered: dict[str, Any]
 
     def label(self, templar: Templar, scope: Scope) -> Any:
         """Return the text that the output shows for the item. Raises TemplateError."""
@@ -110,12 +108,9 @@ def _defined_terms(value: Any, scope: Scope) -> Any:
 def _item(loop: Loop, values: Sequence[Any], number: int) -> Item:
     value = values[number]
     variables: dict[str, Any] = {loop.loop_var: value, "ansible_loop_var": loop.loop_var}
-    registered = dict(variables)
     if loop.index_var:
         variables[loop.index_var] = number
         variables["ansible_index_var"] = loop.index_var
-        registered[loop.index_var] = number
-        registered["ansible_index_var"] = loop.index_var
     if loop.extended:
         last = len(values) - 1
         extended: dict[str, Any] = {
@@ -134,8 +129,7 @@ def _item(loop: Loop, values: Sequence[Any], number: int) -> Item:
         if number < last:
             extended["nextitem"] = values[number + 1]
         variables["ansible_loop"] = extended
-        registered["ansible_loop"] = extended
-    return Item(loop, variables, registered)
+    return Item(loop, variables)
 
 
 def combine(results: list[Result]) -> Result:
