@@ -8,26 +8,12 @@ from jinja2 import Environment, nodes
 
 from provision.errors import TemplateError
 from provision.templating import disk_cache
+from provision.templating.header import OPTIONS
 
 _Use = tuple[str, str, str | None]
 """The kind and name of a filter or test, and the way in which the code calls it."""
 _Entry = tuple[CodeType, tuple[_Use, ...] | None]
 """Code and the functions that it uses. None means that the code is good for one use only."""
-
-_OPTIONS = (
-    "block_start_string",
-    "block_end_string",
-    "variable_start_string",
-    "variable_end_string",
-    "comment_start_string",
-    "comment_end_string",
-    "line_statement_prefix",
-    "line_comment_prefix",
-    "trim_blocks",
-    "lstrip_blocks",
-    "newline_sequence",
-    "keep_trailing_newline",
-)
 
 
 def code_of(
@@ -72,7 +58,7 @@ def code_of(
 
 
 def _settings(environment: Environment) -> tuple[Any, ...]:
-    options = (getattr(environment, option) for option in _OPTIONS)
+    options = (getattr(environment, option) for option in OPTIONS)
     finalize = getattr(environment.finalize, "__name__", None)
     return type(environment).__name__, finalize, *options
 

@@ -23,6 +23,7 @@ from provision.templating.environment import (
     native_environment,
     native_file_environment,
 )
+from provision.templating.failures import quote_shortened
 from provision.templating.header import split_value_header
 from provision.templating.names import Part, plain_parts
 from provision.templating.once import once
@@ -84,11 +85,9 @@ def is_expression(text: str) -> bool:
 def _refuse_untrusted(text: str, at: Location | None) -> None:
     if is_trusted(text):
         return
-    line = " ".join(text.split())
-    excerpt = line if len(line) <= 80 else f"{line[:77]}..."
     raise TemplateError(
-        f"refused to evaluate the untrusted template or expression '{excerpt}': it comes from a "
-        "node or was computed instead of written in a file",
+        f"refused to evaluate the untrusted template or expression {quote_shortened(text)}: it "
+        "comes from a node or was computed instead of written in a file",
         at=at,
         hint="write the expression itself, without braces around variables: x == 5, not "
         "{{ x }} == 5; for text such as 'yes' write x | bool",

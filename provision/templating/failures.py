@@ -49,7 +49,7 @@ def describe(
     if isinstance(error, SecurityError):
         return TemplateError(f"this operation is not allowed in templates: {error}", at=at)
     return TemplateError(
-        f"Error rendering template: {_reason(error)}, in {_quote_shortened(source)}", at=at
+        f"Error rendering template: {_reason(error)}, in {quote_shortened(source)}", at=at
     )
 
 
@@ -180,7 +180,7 @@ def _syntax(
     if error.filename and error.source:  # The error is in an included file.
         source = error.source
     kind = "template" if has_markers(source) else "expression"
-    return TemplateError(f"Syntax error in {kind} {_quote_shortened(source)}: {message}", at=at)
+    return TemplateError(f"Syntax error in {kind} {quote_shortened(source)}: {message}", at=at)
 
 
 def _reason(error: Exception) -> str:
@@ -192,6 +192,7 @@ def _reason(error: Exception) -> str:
     return text
 
 
-def _quote_shortened(source: str) -> str:
+def quote_shortened(source: str) -> str:
+    """Return the start of a template on one line, for an error message."""
     line = " ".join(source.split())
     return f"'{line}'" if len(line) <= 80 else f"'{line[:77]}...'"

@@ -17,7 +17,7 @@ DELIMITERS = (
     "comment_start_string",
     "comment_end_string",
 )
-_OPTIONS: dict[str, type] = {
+OPTIONS: dict[str, type] = {
     **dict.fromkeys(DELIMITERS, str),
     "line_statement_prefix": str,
     "line_comment_prefix": str,
@@ -64,11 +64,11 @@ def split_header(text: str, name: str) -> tuple[str, tuple[tuple[str, Any], ...]
                 at=at,
                 hint="write #jinja2: lstrip_blocks: True, trim_blocks: False",
             )
-        if key not in _OPTIONS:
+        if key not in OPTIONS:
             raise TemplateError(
                 f"'{pair.strip()}' is not a template option",
                 at=at,
-                hint=did_you_mean(key, _OPTIONS)
+                hint=did_you_mean(key, OPTIONS)
                 or "write #jinja2: lstrip_blocks: True, trim_blocks: False",
             )
         try:
@@ -77,7 +77,7 @@ def split_header(text: str, name: str) -> tuple[str, tuple[tuple[str, Any], ...]
             value = {"true": True, "yes": True, "false": False, "no": False}.get(
                 source.lower(), source
             )
-        if not isinstance(value, _OPTIONS[key]):
+        if not isinstance(value, OPTIONS[key]):
             raise TemplateError(f"the template option '{key}' cannot be {source}", at=at)
         options[key] = value
     return body, tuple(sorted(options.items())), 1

@@ -2,7 +2,6 @@
 
 import math
 import os
-import re
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -14,6 +13,7 @@ from provision.agent.spec import FALSE_WORDS
 from provision.errors import TemplateError
 from provision.inventory.vault import is_encrypted
 from provision.located import DecryptedText
+from provision.templating.filters.text import compile_regex
 from provision.templating.undefined import Undefined, takes_undefined
 from provision.templating.versions import version
 
@@ -50,11 +50,7 @@ def regex(
         raise TemplateError(
             f"match_type cannot be '{match_type}'", hint="use search, match or fullmatch"
         )
-    flags = (re.IGNORECASE if ignorecase else 0) | (re.MULTILINE if multiline else 0)
-    try:
-        compiled = re.compile(str(pattern), flags)
-    except re.error as error:
-        raise TemplateError(f"'{pattern}' is not a regular expression: {error}") from None
+    compiled = compile_regex(pattern, ignorecase, multiline)
     return getattr(compiled, match_type)(str(value)) is not None
 
 

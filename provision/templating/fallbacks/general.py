@@ -13,7 +13,7 @@ from typing import Any
 
 from provision.errors import TemplateError, did_you_mean
 from provision.templating.fallbacks.libraries import library
-from provision.templating.filters.lists import flatten
+from provision.templating.filters.lists import distinct, flatten
 from provision.templating.filters.mappings import combine
 from provision.templating.versions import version
 
@@ -78,14 +78,6 @@ def groupby_as_dict(values: Iterable[Any], attribute: str) -> dict[Any, Any]:
     return result
 
 
-def _unique(values: Iterable[Any]) -> list[Any]:
-    result: list[Any] = []
-    for item in values:
-        if item not in result:
-            result.append(item)
-    return result
-
-
 def _folded(fold: Callable[[list[Any], list[Any]], list[Any]]) -> Callable[..., list[Any]]:
     def function(first: Any, *others: Any, flatten: bool = False) -> list[Any]:
         lists = [first, *others]
@@ -94,7 +86,7 @@ def _folded(fold: Callable[[list[Any], list[Any]], list[Any]]) -> Callable[..., 
         result = list(lists[0])
         for item in lists[1:]:
             result = fold(result, list(item))
-        return _unique(result)
+        return distinct(result)
 
     return function
 

@@ -74,9 +74,7 @@ def unique(
                 "these items are not hashable, and unique cannot fall back to comparing whole "
                 "items, because that would ignore attribute and case_sensitive"
             ) from None
-        distinct: list[Any] = []
-        distinct.extend(item for item in items if item not in distinct)
-        return distinct
+        return distinct(items)
 
 
 @pass_environment
@@ -153,16 +151,17 @@ def shuffle(values: Iterable[Any], seed: Any = None) -> list[Any]:
     return items
 
 
-def _distinct(values: Iterable[Any]) -> list[Any]:
+def distinct(values: Iterable[Any]) -> list[Any]:
+    """Return the items in their order, without duplicates."""
     items = list(values)
     try:
         return list(dict.fromkeys(items))
     except TypeError:  # unhashable items
-        distinct: list[Any] = []
+        kept: list[Any] = []
         for item in items:
-            if item not in distinct:
-                distinct.append(item)
-        return distinct
+            if item not in kept:
+                kept.append(item)
+        return kept
 
 
 def _members(values: Iterable[Any]) -> Any:
@@ -175,19 +174,19 @@ def _members(values: Iterable[Any]) -> Any:
 
 def union(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
     """Return the items that are in either list."""
-    return _distinct([*a, *b])
+    return distinct([*a, *b])
 
 
 def intersect(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
     """Return the items that are in both lists."""
     items, members = list(a), _members(b)
-    return [item for item in _distinct(items) if _is_member(item, members)]
+    return [item for item in distinct(items) if _is_member(item, members)]
 
 
 def difference(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
     """Return the items of the first list that are not in the second."""
     items, members = list(a), _members(b)
-    return [item for item in _distinct(items) if not _is_member(item, members)]
+    return [item for item in distinct(items) if not _is_member(item, members)]
 
 
 def symmetric_difference(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:

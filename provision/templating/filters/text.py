@@ -110,7 +110,8 @@ def _require_text(value: Any, name: str) -> str:
     return value
 
 
-def _compile(pattern: str, ignorecase: bool, multiline: bool) -> re.Pattern[str]:
+def compile_regex(pattern: str, ignorecase: bool, multiline: bool) -> re.Pattern[str]:
+    """Compile the pattern of a filter or test. Raises TemplateError."""
     flags = (re.IGNORECASE if ignorecase else 0) | (re.MULTILINE if multiline else 0)
     try:
         return re.compile(str(pattern), flags)
@@ -135,7 +136,7 @@ def regex_replace(
         mandatory_count: raise an error unless there are exactly this many replacements.
     """
     try:
-        text, replacements = _compile(pattern, ignorecase, multiline).subn(
+        text, replacements = compile_regex(pattern, ignorecase, multiline).subn(
             str(replacement), _text(value), count=count
         )
     except (re.error, IndexError) as error:
@@ -165,7 +166,7 @@ def regex_search(
             raise TemplateError(
                 f"'{arg}' is not a group", hint="write groups like '\\\\1' or '\\\\g<name>'"
             )
-    match = _compile(regex, ignorecase, multiline).search(_text(value))
+    match = compile_regex(regex, ignorecase, multiline).search(_text(value))
     if not match:
         return None
     try:
@@ -178,7 +179,7 @@ def regex_findall(
     value: Any, regex: str, multiline: bool = False, ignorecase: bool = False
 ) -> list[Any]:
     """Return all matches, or the groups of all matches if the expression has groups."""
-    return _compile(regex, ignorecase, multiline).findall(_text(value))
+    return compile_regex(regex, ignorecase, multiline).findall(_text(value))
 
 
 def regex_escape(string: Any, re_type: str = "python") -> str:
