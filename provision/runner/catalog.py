@@ -6,7 +6,7 @@ from provision.agent.catalog import all_specs, resolve
 from provision.agent.catalog import spec as module_spec
 from provision.agent.spec import Spec
 from provision.playbook.catalog import Catalog
-from provision.runner.actions.registry import ACTIONS
+from provision.runner.actions.registry import ACTIONS, load_action
 
 
 class LazyCatalog(Catalog):
@@ -39,7 +39,7 @@ class LazyCatalog(Catalog):
         if self._complete:
             return
         if short_name in ACTIONS:
-            self.add(ACTIONS[short_name].spec)
+            self.add(load_action(short_name).spec)
         elif (module := resolve(name)) is not None:
             self.add(module_spec(module))
 
@@ -47,8 +47,8 @@ class LazyCatalog(Catalog):
         if not self._complete:
             for spec in all_specs().values():
                 self.add(spec)
-            for action in ACTIONS.values():
-                self.add(action.spec)
+            for name in sorted(ACTIONS):
+                self.add(load_action(name).spec)
             self._complete = True
 
 

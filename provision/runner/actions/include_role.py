@@ -2,7 +2,6 @@
 
 from typing import Any
 
-from provision.agent.spec import Spec
 from provision.errors import MissingFile, PlaybookError
 from provision.playbook.catalog import STATEMENTS
 from provision.playbook.loader import LoadedRole, load_role
@@ -78,8 +77,4 @@ def _load(context: TaskContext, name: str, files: dict[str, Any]) -> LoadedRole:
     return loaded
 
 
-def _spec() -> Spec:
-    return next(spec for spec in STATEMENTS if spec.name == "include_role")
-
-
-ACTION = Action(_spec(), run)
+ACTION = Action(next(spec for spec in STATEMENTS if spec.name == "include_role"), run)

@@ -2,7 +2,6 @@
 
 from typing import Any
 
-from provision.agent.spec import Spec
 from provision.errors import TaskFailed
 from provision.playbook.catalog import STATEMENTS
 from provision.playbook.loader import load_tasks
@@ -71,8 +70,4 @@ def _cycle(include: Include | None, task: Task) -> str:
     return " -> ".join(places)
 
 
-def _spec() -> Spec:
-    return next(spec for spec in STATEMENTS if spec.name == "include_tasks")
-
-
-ACTION = Action(_spec(), run)
+ACTION = Action(next(spec for spec in STATEMENTS if spec.name == "include_tasks"), run)

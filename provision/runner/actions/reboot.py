@@ -51,7 +51,8 @@ def run(context: TaskContext) -> Result:
         )
         context.sleep(args["post_reboot_delay"])
     wait_until_reachable(context, deadline, 1)
-    _run_test_command(context)
+    if args["test_command"]:
+        _shell(context, args["test_command"])
     return {"changed": True, "rebooted": True, "elapsed": int(time.monotonic() - started)}
 
 
@@ -68,12 +69,6 @@ def _request_reboot(context: TaskContext) -> None:
         _shell(context, line)
     except Unreachable:
         return
-
-
-def _run_test_command(context: TaskContext) -> None:
-    command = context.args["test_command"]
-    if command:
-        _shell(context, command)
 
 
 def _shell(context: TaskContext, line: str) -> str:

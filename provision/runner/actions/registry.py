@@ -1,7 +1,8 @@
 """List all actions, and import each one when a playbook uses it."""
 
+import functools
 import importlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable
 
 from provision.agent.spec import Spec
 from provision.playbook.foreign import ForeignSpec
@@ -41,34 +42,16 @@ _NAMES = (
     "validate_argument_spec",
     "wait_for_connection",
 )
+ACTIONS = frozenset(_NAMES)
 _FILE_NAMES = {"assert": "assert_"}
 
 
-class _Actions(Mapping[str, Action]):
-    """The actions by name. Each is imported when it is first used."""
-
-    def __init__(self) -> None:
-        self._actions: dict[str, Action | None] = dict.fromkeys(_NAMES)
-
-    def __getitem__(self, name: str) -> Action:
-        action = self._actions[name]
-        if action is None:
-            module = f"provision.runner.actions.{_FILE_NAMES.get(name, name)}"
-            action = self._actions[name] = importlib.import_module(module).ACTION
-        assert action is not None
-        return action
-
-    def __contains__(self, name: object) -> bool:
-        return name in self._actions
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._actions)
-
-    def __len__(self) -> int:
-        return len(self._actions)
-
-
-ACTIONS: Mapping[str, Action] = _Actions()
+@functools.cache
+def load_action(name: str) -> Action:
+    """Import and return one of ``ACTIONS``."""
+    module = importlib.import_module(f"provision.runner.actions.{_FILE_NAMES.get(name, name)}")
+    action: Action = module.ACTION
+    return action
 
 
 def controller_part(task: Task, spec: Spec) -> Callable[[TaskContext], Result] | None:
@@ -80,4 +63,4 @@ def controller_part(task: Task, spec: Spec) -> Callable[[TaskContext], Result] |
         return call.run
     if task.action == "service" and task.settings.module_defaults:
         return service_defaults.run
-    return ACTIONS[task.action].run if task.action in ACTIONS else None
+    return load_action(task.action).run if task.action in ACTIONS else None

@@ -135,7 +135,7 @@ class Connections:
                 self._warn(f"continuing without {name}, which is undefined or cannot be decrypted")
 
     def _warn_of_unused_options(self, variables: Scope) -> None:
-        unused_options = {*resolver.unused_ssh_options(variables, self._options)} - self._reported
+        unused_options = {*resolver.ssh_options(variables, self._options).unused} - self._reported
         if unused_options:
             self._reported |= unused_options
             self._warn(f"these SSH options have no effect: {', '.join(sorted(unused_options))}")

@@ -2,7 +2,7 @@
 
 import os
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -196,12 +196,7 @@ def _how_to_get(plugin: str) -> str:
     return how_to_install(collection or "ansible.builtin")
 
 
-def unused_ssh_options(variables: Mapping[str, Any], options: RunOptions) -> Iterator[str]:
-    """Yield the SSH options in variables and settings that have no effect with Paramiko."""
-    yield from _ssh_arguments(variables, options).unused
-
-
-def _ssh_arguments(variables: Mapping[str, Any], options: RunOptions) -> SshArguments:
+def ssh_options(variables: Mapping[str, Any], options: RunOptions) -> SshArguments:
     """Return the SSH options in variables and settings."""
     texts = {
         name: variable_value(name, variables) or options.connection_variables.get(name)
@@ -218,7 +213,7 @@ def _ssh(
     options: RunOptions,
     python: Any,
 ) -> Target:
-    fields = _ssh_arguments(variables, options).fields()
+    fields = ssh_options(variables, options).fields()
     user = variable("user") or settings.remote_user or fields.get("user") or options.remote_user
     port = variable("port") or settings.port or fields.get("port")
     port = port or options.connection_variables.get("ansible_port")

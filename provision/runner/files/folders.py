@@ -35,7 +35,7 @@ Step = Part | tuple[Part, ...]
 """The content of one call: a part, or several small files."""
 
 
-def parts(folder: str, follow: bool, below: str = "") -> Iterator[Part]:
+def _parts(folder: str, follow: bool, below: str, parents: tuple[str, ...]) -> Iterator[Part]:
     """Yield a folder and everything in it, sorted by name.
 
     Parameters:
@@ -44,10 +44,6 @@ def parts(folder: str, follow: bool, below: str = "") -> Iterator[Part]:
     Raises:
         OSError: A file or folder cannot be read.
     """
-    return _parts(folder, follow, below, ())
-
-
-def _parts(folder: str, follow: bool, below: str, parents: tuple[str, ...]) -> Iterator[Part]:
     yield Part(folder, below, "folder")
     parents = (*parents, folder)
     with os.scandir(folder) as scan:  # takes a quarter of pathlib's time
@@ -86,7 +82,7 @@ class Tree:
     """
 
     def __init__(self, folder: str, follow: bool) -> None:
-        all_parts = list(parts(folder, follow))
+        all_parts = list(_parts(folder, follow, "", ()))
         self.has_one_file = sum(part.kind == "file" for part in all_parts) == 1
         self.steps: Sequence[Step] = all_parts if self.has_one_file else list(_steps(all_parts))
 

@@ -46,7 +46,7 @@ _MISSING = object()
 _WITH_MODULES = (
     "assemble", "copy", "gather_facts", "package", "synchronize", "template", "unarchive", "uri",
 )  # fmt: skip
-_REFUSE_AT_ONCE = frozenset(ACTIONS).difference(_WITH_MODULES)
+_REFUSE_AT_ONCE = ACTIONS.difference(_WITH_MODULES)
 """The actions that check their arguments themselves, so that ``failed_when`` has no say."""
 
 

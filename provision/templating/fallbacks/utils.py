@@ -50,15 +50,6 @@ def reduce_on_network(value: Any, network: Any) -> list[Any]:
 
 def next_nth_usable(value: Any, offset: int) -> Any:
     """Return a later usable address of the same network, or None."""
-    return _moved(value, offset)
-
-
-def previous_nth_usable(value: Any, offset: int) -> Any:
-    """Return an earlier usable address of the same network, or None."""
-    return _moved(value, -offset)
-
-
-def _moved(value: Any, offset: int) -> Any:
     try:
         interface = ipaddress.ip_interface(str(value))
         address = interface.ip + int(offset)
@@ -66,6 +57,11 @@ def _moved(value: Any, offset: int) -> Any:
         return None
     first, last = _usable(interface.network)
     return str(address) if first <= address <= last else None
+
+
+def previous_nth_usable(value: Any, offset: int) -> Any:
+    """Return an earlier usable address of the same network, or None."""
+    return next_nth_usable(value, -offset)
 
 
 def usable_range(ip: Any) -> dict[str, Any]:

@@ -229,16 +229,6 @@ def fileglob(pattern: str) -> list[str]:
     return [path for path in glob(pattern) if os.path.isfile(path)]  # noqa: PTH113, PTH207
 
 
-def relpath(path: str, start: str = ".") -> str:
-    """Return a path relative to another."""
-    return os.path.relpath(path, start)
-
-
-def commonpath(paths: Any) -> str:
-    """Return the longest common parent of paths."""
-    return str(os.path.commonpath(paths))
-
-
 def _splitext(path: str) -> list[str]:
     return list(os.path.splitext(path))  # noqa: PTH122  - keeps a URL unchanged
 
@@ -254,9 +244,9 @@ PATHS: dict[str, Callable[..., Any]] = {
     "expanduser": os.path.expanduser,
     "expandvars": os.path.expandvars,
     "realpath": os.path.realpath,
-    "relpath": relpath,
+    "relpath": os.path.relpath,
     "normpath": os.path.normpath,
-    "commonpath": commonpath,
+    "commonpath": os.path.commonpath,
     "path_join": path_join,
     "fileglob": fileglob,
     "win_basename": ntpath.basename,
