@@ -102,9 +102,8 @@ class Catalog:
     """Find the Spec of a module by its short name, alias, or full name.
 
     Parameters:
-        specs: modules and actions. A later one replaces an earlier one of the same name.
-        statements: imports and includes. ``specs`` of the same names replace them.
-        open_ended: modules that also accept parameters which their Spec does not declare.
+        specs: modules and actions. A later one replaces an earlier one of the same name, or one of
+            ``STATEMENTS``.
         foreign: finds modules that are not part of provision.
 
     Attributes:
@@ -112,22 +111,14 @@ class Catalog:
         as_ansible: refuse a file with a task that Ansible cannot load.
     """
 
-    def __init__(
-        self,
-        specs: Iterable[Spec],
-        *,
-        statements: Iterable[Spec] = STATEMENTS,
-        open_ended: Iterable[str] = ("set_fact", "add_host", "package"),
-        foreign: ForeignModules | None = None,
-    ) -> None:
+    def __init__(self, specs: Iterable[Spec], *, foreign: ForeignModules | None = None) -> None:
         self.foreign = foreign or ForeignModules(Collections())
         self.rejected: frozenset[str] = frozenset()
         self.as_ansible = False
         self._by_name: dict[str, Spec] = {}
         self._by_short_name: dict[str, Spec] = {}
-        for spec in (*statements, *specs):
+        for spec in (*STATEMENTS, *specs):
             self.add(spec)
-        self._open_ended = frozenset(open_ended)
         self._groups: dict[str, frozenset[str] | None] = {}
 
     def add(self, spec: Spec) -> None:
@@ -182,7 +173,7 @@ class Catalog:
 
     def is_open_ended(self, spec: Spec) -> bool:
         """Return whether a module accepts parameters that its Spec does not declare."""
-        return spec.name in self._open_ended or isinstance(spec, ForeignSpec)
+        return spec.name in ("set_fact", "add_host", "package") or isinstance(spec, ForeignSpec)
 
     def suggest(self, name: str) -> str | None:
         """Return the known name closest to a misspelled one, in the same form (short or full)."""

@@ -136,7 +136,6 @@ def load_role(
     vars_from: str = "main",
     defaults_from: str = "main",
     handlers_from: str = "main",
-    params: dict[str, Any] | None = None,
     within: Role | None = None,
     roles_path: Sequence[Path] = (),
     validate: bool = True,
@@ -151,7 +150,6 @@ def load_role(
         at: the location of the include.
         settings: the settings that the tasks inherit: ``Task.apply`` of the include.
         base: the playbook's folder.
-        params: variables of the include.
         within: the role of the including task.
         validate: whether to validate variables against the role's argument specs.
         variables: as for ``load_tasks``.
@@ -174,7 +172,6 @@ def load_role(
         name=name,
         at=at,
         settings=settings,
-        params=params or {},
         parents=(*within.parents, within) if within else (),
         includers=(*within.includers, within) if within else (),
         tasks_from=tasks_from,

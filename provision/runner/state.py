@@ -9,7 +9,6 @@ from typing import Any
 
 from provision.errors import InventoryError, Location, ProvisionError
 from provision.inventory import Host, Inventory, refresh_inventory
-from provision.inventory.consul import ClusterConsul
 from provision.inventory.sources import STRICT_HINT
 from provision.inventory.variable_files import read_yaml
 from provision.playbook.catalog import Catalog
@@ -97,17 +96,11 @@ class RunState:
         self.canceled = threading.Event()
         self.lock = threading.RLock()
         self.connections = Connections(
-            self.templar,
-            options,
-            self.is_implicit,
-            self.warn,
-            getattr(inventory, "confined_to", None),
-            getattr(inventory, "has_optional_passwords", False),
-            getattr(inventory, "rehearsal", None),
+            self.templar, options, inventory, self.is_implicit, self.warn
         )
         self.contents = Contents(options.vault)
         self.batches = Batches()
-        self.consul: ClusterConsul | None = getattr(inventory, "consul", None)
+        self.consul = inventory.consul
         if self.consul is not None:
             self.secrets.add(self.consul.tokens)
         self.start_at = options.start_at_task
@@ -117,7 +110,7 @@ class RunState:
         self.play: Any = None
         self.plugin_objects: object = None
         self.extra_vars: Mapping[str, Any] = options.extra_vars
-        sources = [str(source) for source in getattr(inventory, "sources", ())]
+        sources = [str(source) for source in inventory.sources]
         self.magic = magic.RunVariables(magic.run_variables(options, sources), self._groups)
         self.magic["hostvars"] = magic.HostVars(lambda: self.inventory.hosts, self.host_scope)
         self.workers = ThreadPoolExecutor(options.forks, thread_name_prefix="host")
@@ -153,7 +146,7 @@ class RunState:
         if self.options.strict:
             raise error
         parts = (error.message, error.hint, STRICT_HINT)
-        self.warn("; ".join(filter(None, parts)), getattr(error, "at", None))
+        self.warn("; ".join(filter(None, parts)), error.at)
 
     def warn_of_name(self, name: str, hint: str | None, at: Location) -> None:
         """Warn once about a name in a pattern that the inventory does not contain.
@@ -197,7 +190,7 @@ class RunState:
     def is_implicit(self, host: str) -> bool:
         """Return whether a host is not listed in the inventory, as is usual for localhost."""
         entry = self.inventory.hosts.get(host)
-        return entry is None or bool(getattr(entry, "implicit", False))
+        return entry is None or entry.implicit
 
     def refresh_groups(self) -> None:
         """Update all data that depends on the inventory, after add_host or group_by changed it."""

@@ -106,16 +106,9 @@ class Scope(Mapping[str, Any]):
         self._final: dict[str, Any] = {}
         self._uses: dict[str, frozenset[str] | None] = {}
 
-    def child(
-        self,
-        extra: Mapping[str, Any],
-        *,
-        search: Sequence[Path] | None = None,
-        at: Location | None = None,
-    ) -> Scope:
+    def child(self, extra: Mapping[str, Any]) -> Scope:
         """Return a scope with more variables on top of this one, which stays unchanged."""
-        search = self.search if search is None else search
-        return Scope(self.templar, extra, self, search, at or self.at, self.implied, self.action)
+        return Scope(self.templar, extra, self, self.search, self.at, self.implied, self.action)
 
     def fresh(self) -> Scope:
         """Return a copy with nothing rendered yet, so that changes to its values stay separate."""

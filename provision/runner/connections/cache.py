@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from provision.errors import TemplateError
-from provision.inventory.rehearsal import Rehearsal
+from provision.inventory.inventory import Inventory
 from provision.playbook.model import Settings
 from provision.runner.connections import resolver
 from provision.runner.connections.confinement import confine, refuse_absent
@@ -26,22 +26,19 @@ class Connections:
     Parameters:
         is_implicit: Returns whether a host is missing from the inventory.
         warn: Called once with the SSH options that have no effect.
-        confined_to, has_optional_passwords, rehearsal: See ``Inventory``.
     """
 
     def __init__(
         self,
         templar: Templar,
         options: RunOptions,
+        inventory: Inventory,
         is_implicit: Callable[[str], bool],
         warn: Callable[[str], None],
-        confined_to: Mapping[str, Target] | None = None,
-        has_optional_passwords: bool = False,
-        rehearsal: Rehearsal | None = None,
     ) -> None:
-        self.confined_to = confined_to
-        self.rehearsal = rehearsal
-        self._has_optional_passwords = has_optional_passwords
+        self.confined_to = inventory.confined_to
+        self.rehearsal = inventory.rehearsal
+        self._has_optional_passwords = inventory.has_optional_passwords
         self._templar = templar
         self._options = options
         self._is_implicit = is_implicit

@@ -98,9 +98,8 @@ def _connections(
         with contextlib.suppress(ProvisionError, TypeError, ValueError):
             variables = {**inventory.variables(host), **options.extra_vars}
             if _are_plain([variables[name] for name in resolver.NAMES if name in variables]):
-                implicit = bool(getattr(host, "implicit", False))
                 wanted = resolver.resolve(
-                    host.name, variables, settings, options, implicit=implicit
+                    host.name, variables, settings, options, implicit=host.implicit
                 )
                 yield confine(wanted, inventory.confined_to, inventory.rehearsal)
 

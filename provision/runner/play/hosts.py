@@ -16,7 +16,7 @@ def matching_hosts(run: RunState, play: Play) -> list[str]:
     names = [host.name for host in run.inventory.match(play.hosts)]
     for name, hint in run.inventory.unknown_names(play.hosts):
         run.warn_of_name(name, hint, play.at)
-    if getattr(run.inventory, "left_out", None):
+    if run.inventory.left_out:
         _note_left_out(run, play)
     if run.limited is not None:
         names = [name for name in names if name in run.limited]
@@ -44,8 +44,6 @@ def hosts_of(run: RunState, play: Play) -> list[str]:
         names.reverse()
     elif order == "shuffle":
         random.shuffle(names)
-    elif order != "inventory":
-        raise PlaybookError(f"order '{order}' is not known", at=play.at)
     return names
 
 

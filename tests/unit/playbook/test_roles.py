@@ -279,13 +279,11 @@ def test_load_role_reads_the_chosen_files_and_dependencies(web: Write, tmp_path:
         base=tmp_path,
         tasks_from="other",
         vars_from="other.yml",
-        params={"p": 1},
     )
     assert messages(loaded_role.nodes) == ["other"]
     assert [dependency.role.name for dependency in loaded_role.dependencies] == ["base"]
     assert [entry.role.name for entry in loaded_role.in_order()] == ["base", "web"]
     assert loaded_role.role.vars == {"x": 1}
-    assert loaded_role.role.params == {"p": 1}
     assert [task.name for task in tasks_in(loaded_role.handlers)] == ["restart"]
     assert tasks_in(loaded_role.nodes)[0].settings.tags == ("t",)
 
