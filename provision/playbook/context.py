@@ -1,6 +1,6 @@
 """The state of a load, and the context of the tasks that are being read."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -11,7 +11,7 @@ from provision.installed_ansible import followed_version
 from provision.located import LocatedDict, LocatedStr, load_yaml, location_of
 from provision.playbook.catalog import Catalog
 from provision.playbook.errors import ErrorCollector
-from provision.playbook.expressions import is_template
+from provision.playbook.expressions import check_condition, check_templates, is_template
 from provision.playbook.model import Node, Role, Settings
 from provision.playbook.search import find_vars_file
 from provision.templating import Templar
@@ -78,6 +78,17 @@ class LoadState:
     def for_play(self) -> LoadState:
         """Return a copy for the next play, without roles and handlers."""
         return replace(self, handlers=[], roles=[], role_keys=[])
+
+    def check_templates(self, name: str, value: Any, at: Location) -> None:
+        """Check the templates in a value, and defer the first error."""
+        with self.errors.defer():
+            check_templates(name, value, at)
+
+    def check_conditions(self, name: str, conditions: Iterable[Any], at: Location) -> None:
+        """Check conditions, and defer the error of each."""
+        for condition in conditions:
+            with self.errors.defer():
+                check_condition(name, condition, at)
 
     def name_variables(self) -> list[Mapping[str, Any]]:
         """Return the play's variables for ``render_name``, highest precedence first."""

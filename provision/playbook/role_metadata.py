@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from provision.errors import Location, PlaybookError, did_you_mean
 from provision.located import LocatedDict, location_of
 from provision.playbook.context import LoadState, render_name
-from provision.playbook.expressions import check_templates, is_template
+from provision.playbook.expressions import is_template
 from provision.playbook.keywords import keywords_of
 from provision.playbook.model import Role, Settings, Task
 from provision.playbook.search import find_in_role
@@ -166,8 +166,7 @@ def read_role_entry(entry: Any, state: LoadState, at: Location) -> RoleEntry:
             if not keywords[key].setting:  # read_settings checks the others
                 read_keyword(key, entry, "role", at)
         elif is_variable_name(key):
-            with state.errors.defer():
-                check_templates(key, value, place)
+            state.check_templates(key, value, place)
             params[key] = value
         else:
             raise PlaybookError(f"Invalid variable name '{key}'", at=place)

@@ -9,7 +9,7 @@ from provision.playbook import values
 from provision.playbook.catalog import Catalog
 from provision.playbook.context import LoadState
 from provision.playbook.errors import IgnoredKeyword
-from provision.playbook.expressions import check_condition, check_templates, is_template
+from provision.playbook.expressions import is_template
 from provision.playbook.keywords import Level, keyword_hint, keywords_of
 from provision.playbook.model import Settings
 from provision.playbook.values import key_location
@@ -127,12 +127,9 @@ def read_settings(data: LocatedDict, level: Level, state: LoadState, at: Locatio
                 settings[key] = True  # Ansible also ignores the error in this keyword
             continue
         if key == "when":
-            for condition in value:
-                with state.errors.defer():
-                    check_condition("when", condition, place)
+            state.check_conditions("when", value, place)
         else:
-            with state.errors.defer():
-                check_templates(key, value, place)
+            state.check_templates(key, value, place)
         if key == "vars":
             state.errors.warn(*reserved_names(value, place))
             value = (value,) if value else ()

@@ -16,12 +16,7 @@ from provision.playbook.arguments import (
 )
 from provision.playbook.catalog import IMPORTS, INCLUDES
 from provision.playbook.context import LoadState, TaskListContext
-from provision.playbook.expressions import (
-    check_condition,
-    check_lookup,
-    check_templates,
-    is_template,
-)
+from provision.playbook.expressions import check_lookup, check_templates, is_template
 from provision.playbook.imports import check_include_keywords, import_arguments, read_apply
 from provision.playbook.keywords import Level
 from provision.playbook.model import Block, Loop, Node, Task
@@ -144,8 +139,7 @@ def _read_name(data: LocatedDict, level: Level, state: LoadState, at: Location) 
     if data.get("name") is None:
         return ""
     name: str = read_keyword("name", data, level, at)
-    with state.errors.defer():
-        check_templates("name", name, key_location(data, "name", at))
+    state.check_templates("name", name, key_location(data, "name", at))
     return name
 
 
@@ -277,19 +271,14 @@ def _read_fields(
             continue
         place = key_location(data, key, at)
         if key == "register" and isinstance(value, dict):
-            for expression in value.values():
-                with state.errors.defer():
-                    check_condition(key, expression, place)
+            state.check_conditions(key, value.values(), place)
             fields["projections"] = value
             continue
         if key in _CONDITIONS:
             value = list(value)
-            for condition in value:
-                with state.errors.defer():
-                    check_condition(key, condition, place)
+            state.check_conditions(key, value, place)
         else:
-            with state.errors.defer():
-                check_templates(key, value, place)
+            state.check_templates(key, value, place)
         fields["async_" if key == "async" else key] = value
     return fields
 
@@ -329,8 +318,7 @@ def _read_loop(
         items = data[key]
     if items is None:
         raise PlaybookError(f"{key} is empty", at=place)
-    with state.errors.defer():
-        check_templates(key, items, place)
+    state.check_templates(key, items, place)
     return Loop(items=items, lookup=lookup, **_read_loop_control(data, state, at))
 
 
@@ -349,10 +337,7 @@ def _read_loop_control(data: LocatedDict, state: LoadState, at: Location) -> dic
             raise PlaybookError(f"loop_control has no '{key}'", at=place, hint=hint)
         fields[key] = _LOOP_CONTROL[key](name, value, location_of(value) or place)
         if key == "break_when":
-            for condition in fields[key]:
-                with state.errors.defer():
-                    check_condition(name, condition, place)
+            state.check_conditions(name, fields[key], place)
         else:
-            with state.errors.defer():
-                check_templates(name, value, place)
+            state.check_templates(name, value, place)
     return fields
