@@ -187,7 +187,7 @@ def how_to_upgrade() -> str:
 def _has_current_ansible() -> bool:
     ansible = installed_ansible()
     # Lookups of older versions evaluate any text that they receive, including text from nodes.
-    return bool(ansible and tuple(map(int, re.findall(r"\d+", ansible.version)[:2])) >= (2, 19))
+    return bool(ansible and ansible.release >= (2, 19))
 
 
 @functools.cache
