@@ -95,4 +95,4 @@ def nodes(count: int) -> Iterator[Nodes]:
                 workspace, dict(result.cluster.endpoints), store.ssh_config, store.known_hosts
             )
         finally:
-            down(workspace, "bench", progress=lambda machine, line: None)
+            down(workspace, "bench")

@@ -14,9 +14,9 @@ from provision.api.commands import PlayResult
 from provision.cluster.cluster import Cluster as StoredCluster
 from provision.cluster.commands.bootstrap.command import bootstrap
 from provision.cluster.commands.down import down
-from provision.cluster.executor.caller import Caller, calling
 from provision.cluster.executor.other_project import Named
 from provision.cluster.project.workspace import select_cluster, selected_cluster
+from provision.cluster.steps.caller import Caller, calling, showing
 from provision.errors import UsageError
 from provision.invocation.invocation import Invocation
 from provision.machines.store import ClusterStore
@@ -72,8 +72,8 @@ class Cluster:
             ProvisionError: a node does not answer, a playbook failed, or a check did not pass.
         """
         self._open()
-        with self._output() as output:
-            bootstrap(self._root, self._name, output=output)
+        with self._calling():
+            bootstrap(self._root, self._name)
 
     def play(
         self,
@@ -158,18 +158,22 @@ class Cluster:
         if not store.directory.exists():
             return
         self._refuse_successor(store)
-        with calling(Caller(Named(store))), self._output() as output:
-            down(store.root, store.name, progress=output.progress)
+        with self._calling(Named(store)):
+            down(store.root, store.name)
         if selected_cluster() == store.name:
             select_cluster(None)
 
     @contextmanager
-    def _output(self) -> Iterator[CommandOutput]:
-        """Yield an output that shows nothing, and keep its notices even if the block fails."""
+    def _calling(self, selection: Named | None = None) -> Iterator[None]:
+        """Be a caller that shows nothing, and keep the notices even if the block fails."""
         output = CommandOutput()
         try:
-            with kept_by(output.keep):
-                yield output
+            with (
+                kept_by(output.keep),
+                calling(Caller(selection=selection, output=output)),
+                showing(),
+            ):
+                yield
         finally:
             self._notices += output.notices
 

@@ -2,7 +2,7 @@
 
 import click
 
-from provision.cli.context import common_options, extra_vars_option, settings
+from provision.cli.context import extra_vars_option, settings
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.html_report import html_option
 from provision.cli.operation import gated_with_own_check
@@ -39,8 +39,6 @@ _HEADINGS = {"Common options": ("--check", "--drain-managers", "--extra-vars", "
 )
 @extra_vars_option
 @html_option
-@common_options
-@click.pass_context
 @gated_with_own_check
 def command(
     ctx: click.Context,
@@ -80,16 +78,14 @@ def command(
     switches = {
         key: project.shape.get(key) if value is None else value for key, value in declared.items()
     }
-    with settings(ctx).open_output() as output:
-        bootstrap(
-            settings(ctx).workspace,
-            settings(ctx).cluster,
-            ("consul", "swarm") if part == "both" else (part,),
-            output=output,
-            declared=switches,
-            project=project,
-            variables=cluster_extra_vars(extra_vars, settings(ctx)),
-            skip_network_check=skip_network_check,
-        )
+    bootstrap(
+        settings(ctx).workspace,
+        settings(ctx).cluster,
+        ("consul", "swarm") if part == "both" else (part,),
+        declared=switches,
+        project=project,
+        variables=cluster_extra_vars(extra_vars, settings(ctx)),
+        skip_network_check=skip_network_check,
+    )
     if not check:
         steps([("provision verify", "check that the cluster works")])

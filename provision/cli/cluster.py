@@ -12,9 +12,9 @@ from provision.cli.context import common_options, extra_vars_option, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import (
-    consent,
     gated,
     open_cluster,
+    yes_option,
 )
 from provision.cli.output import steps, table
 from provision.commands.variables import cluster_extra_vars
@@ -106,8 +106,6 @@ def export_(
 )
 @passphrase_option
 @click.argument("file", type=click.Path(dir_okay=False, allow_dash=True))
-@common_options
-@click.pass_context
 @gated
 def import_(
     ctx: click.Context,
@@ -193,7 +191,7 @@ def import_(
 
 
 @command.command("reclaim")
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option(
     "--driver-option",
     "driver_options",
@@ -203,14 +201,11 @@ def import_(
 )
 @extra_vars_option
 @click.argument("servers", nargs=-1, metavar="[SERVER]...")
-@common_options
-@click.pass_context
 @gated
 def reclaim_(
     ctx: click.Context,
     /,
     servers: tuple[str, ...],
-    yes: bool,
     driver_options: tuple[str, ...],
     extra_vars: tuple[str, ...],
 ) -> None:
@@ -226,21 +221,17 @@ def reclaim_(
     project = settings(ctx).project({})
     settings(ctx).passwords.is_adopting = True
     variables = cluster_extra_vars(extra_vars)  # Logins to the servers use them, too.
-    with settings(ctx).open_output() as output:
-        cluster = reclaim(
-            settings(ctx).workspace,
-            settings(ctx).cluster,
-            read_servers(
-                servers or declared_servers(project, None, settings(ctx)),
-                ClusterStore(settings(ctx).workspace, settings(ctx).cluster),
-            ),
-            consent=consent(yes=yes),
-            progress=output.progress,
-            subscribers=[output],
-            driver_options={**project.driver_options, **pairs(driver_options, "--driver-option")},
-            project=project,
-            variables=variables,
-        )
+    cluster = reclaim(
+        settings(ctx).workspace,
+        settings(ctx).cluster,
+        read_servers(
+            servers or declared_servers(project, None, settings(ctx)),
+            ClusterStore(settings(ctx).workspace, settings(ctx).cluster),
+        ),
+        driver_options={**project.driver_options, **pairs(driver_options, "--driver-option")},
+        project=project,
+        variables=variables,
+    )
     nodes = quantity(len(cluster.nodes), "node")
     click.echo(f"reclaimed cluster {cluster.name} with {nodes}, managed from here")
     steps(
@@ -259,8 +250,6 @@ def reclaim_(
     help="Public key of NAME. [default: a new key pair]",
 )
 @click.argument("name")
-@common_options
-@click.pass_context
 @gated
 def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
     """Give a person or CI job access to all nodes.
@@ -269,15 +258,7 @@ def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
     revokes. Run this command again to renew the certificate or to replace the SSH key.
     """
     keys = ssh_keys.read_public_keys(ssh_key) if ssh_key else ()
-    with settings(ctx).open_output() as output:
-        result = grant(
-            settings(ctx).workspace,
-            settings(ctx).cluster,
-            name,
-            keys,
-            progress=output.progress,
-            subscribers=[output],
-        )
+    result = grant(settings(ctx).workspace, settings(ctx).cluster, name, keys)
     if result.exit_code:
         return _show_findings(ctx, result, f"provision cluster grant {name}")
     count = len(result.cluster.nodes)
@@ -298,8 +279,6 @@ def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
     help="Replace Consul's secrets and the unlock key, which NAME knows. [default: rotate]",
 )
 @click.argument("name")
-@common_options
-@click.pass_context
 @gated
 def revoke_(ctx: click.Context, /, name: str, rotate: bool) -> int:
     """Revoke a person's access to all nodes.
@@ -311,15 +290,7 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool) -> int:
     Consul's tokens, certificates and gossip key, and the swarm's unlock key are replaced too, so
     everybody else who has access needs a new export. Use --no-rotate if NAME never used the access.
     """
-    with settings(ctx).open_output() as output:
-        result = revoke(
-            settings(ctx).workspace,
-            settings(ctx).cluster,
-            name,
-            progress=output.progress,
-            subscribers=[output],
-            rotate=rotate,
-        )
+    result = revoke(settings(ctx).workspace, settings(ctx).cluster, name, rotate=rotate)
     if result.exit_code:
         command = "provision cluster revoke " + ("" if rotate else "--no-rotate ") + name
         return _show_findings(ctx, result, command)

@@ -9,7 +9,7 @@ import click
 from provision import workflow_commands
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import consent, gated, open_cluster, open_target
+from provision.cli.operation import gated, open_cluster, yes_option
 from provision.cli.output import table
 from provision.cli.repository import file_password_option, vault_to_read, vault_to_write
 from provision.errors import UsageError
@@ -188,13 +188,11 @@ def backup(ctx: click.Context, /, file: Path, password_file: str | None) -> None
 
 
 @command.command("restore")
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @file_password_option
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
-@common_options
-@click.pass_context
 @gated
-def restore(ctx: click.Context, /, file: Path, yes: bool, password_file: str | None) -> None:
+def restore(ctx: click.Context, /, file: Path, password_file: str | None) -> None:
     """Replace Consul's state with a snapshot.
 
     The command shows when and where the snapshot was taken, and saves the current state in the
@@ -202,16 +200,13 @@ def restore(ctx: click.Context, /, file: Path, yes: bool, password_file: str | N
     this cluster's ACL tokens are added to the restored state, so they keep working.
     """
     vault = vault_to_read(file, "--password-file", password_file)
-    with open_target(ctx) as target:
-        consul.restore(target, file, consent(yes=yes), vault)
-    click.echo(f"restored {file} to cluster {target.name}")
+    consul.restore(settings(ctx).store, file, vault)
+    click.echo(f"restored {file} to cluster {settings(ctx).cluster}")
 
 
 @command.command("rotate")
 @click.argument("secret", type=click.Choice(["gossip", "certs", "tokens"]))
 @click.option("--authority", is_flag=True, help="With certs: replace the CA as well.")
-@common_options
-@click.pass_context
 @gated
 def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     """Replace the gossip key, certificates, or tokens.
@@ -221,8 +216,7 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     """
     if authority and secret != "certs":
         raise UsageError(f"--authority cannot be used with '{secret}', only with 'certs'")
-    with open_target(ctx) as target:
-        consul.rotate(target, secret, authority=authority)
+    consul.rotate(settings(ctx).store, secret, authority=authority)
     click.echo(f"cluster {settings(ctx).cluster}: {secret} rotated")
 
 
@@ -234,8 +228,6 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="Install this release archive or program instead.",
 )
-@common_options
-@click.pass_context
 @gated
 def upgrade(
     ctx: click.Context, /, version: str | None, mirror: str | None, file: Path | None
@@ -255,8 +247,7 @@ def upgrade(
         )
     if file and mirror:
         raise UsageError("--file and --mirror cannot be used together")
-    with open_target(ctx) as target:
-        versions = consul.upgrade(target, version=version, mirror=mirror, file=file)
+    versions = consul.upgrade(settings(ctx).store, version=version, mirror=mirror, file=file)
     table(("NODE", "CONSUL"), list(versions.items()))
 
 

@@ -10,7 +10,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, extra_vars_option, settings
 from provision.cli.help_sections import SectionedCommand
-from provision.cli.operation import consent, gated, open_operation, open_target
+from provision.cli.operation import gated, open_swarm, yes_option
 from provision.cli.output import steps, table
 from provision.cli.repository import open_repository, password_option, repository_option
 from provision.commands.variables import cluster_extra_vars
@@ -19,7 +19,7 @@ from provision.printing import paragraph
 from provision.terminal import clean
 lazy from provision.access.homes import Homes, find_copies, has_home, listing
 lazy from provision.cluster.servers import read_servers
-lazy from provision.cluster.steps.operation import SwarmOperation
+lazy from provision.cluster.steps.caller import current
 lazy from provision.data import commands, rebuilding
 lazy from provision.data.commands import change_home, take_backup
 lazy from provision.data.contents import Backup, Item, entries
@@ -33,7 +33,6 @@ _PERIODS = ("last", "daily", "weekly", "monthly")
 _node_option = click.option(
     "--node", metavar="NODE", shell_complete=complete_nodes, help="Node that gets the data."
 )
-_yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 _json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
 
@@ -69,8 +68,6 @@ _BACKUP_HEADINGS = {
     help="Start a new, empty repository where the one with the earlier backups has vanished. "
     "Without this option, the backup fails in that case.",
 )
-@common_options
-@click.pass_context
 @gated
 def backup(
     ctx: click.Context,
@@ -114,11 +111,12 @@ def backup(
     rules = {period: count for period, count in keep.items() if count}
 
     def show(items: Sequence[Item]) -> None:
-        if settings(ctx).check:
+        if current().check:
             _show_items(list(map(asdict, items)))
 
-    with open_target(ctx) as target:
-        run = take_backup(target, place, rules, init=init, dump_timeout=dump_timeout, show=show)
+    run = take_backup(
+        settings(ctx).store, place, rules, init=init, dump_timeout=dump_timeout, show=show
+    )
     if missing := "".join(f"\n  {clean(line)}" for line in run.failures):
         raise MachineError(
             f"backup {run.identity} in {place} lacks:{missing}",
@@ -212,10 +210,8 @@ def backups(
 )
 @click.option("--driver", metavar="NAME", help="Driver of the new machines. [default: as before]")
 @extra_vars_option
-@_yes_option
+@yes_option
 @click.argument("servers", nargs=-1, metavar="[SERVER]...")
-@common_options
-@click.pass_context
 @gated
 def restore(
     ctx: click.Context,
@@ -231,7 +227,6 @@ def restore(
     start_services: bool,
     driver: str | None,
     extra_vars: tuple[str, ...],
-    yes: bool,
     servers: tuple[str, ...],
 ) -> None:
     """Rebuild a cluster from a backup, or restore one service's data.
@@ -264,27 +259,23 @@ def restore(
                 "the name to restore is empty", hint="give --service or --volume a name"
             )
         request = RestoreRequest(service, volume, origin, node)
-        with open_target(ctx) as target:
-            commands.restore_data(target, place, named, request, consent(yes=yes))
+        commands.restore_data(settings(ctx).store, place, named, request)
         click.echo(f"restored {volume or f'the data of {service}'}")
         return
     options.passwords.is_adopting = bool(servers)
-    with settings(ctx).open_output() as output:
-        rebuilding.rebuild(
-            options.workspace,
-            options.cluster,
-            place,
-            named=named,
-            variables=cluster_extra_vars(extra_vars),
-            servers=read_servers(servers, ClusterStore(options.workspace, options.cluster))
-            if servers
-            else (),
-            driver=driver,
-            timeout=rebuilding.START_TIMEOUT if timeout is None else timeout,
-            start_services=start_services,
-            consent=consent(yes=yes),
-            output=output,
-        )
+    rebuilding.rebuild(
+        options.workspace,
+        options.cluster,
+        place,
+        named=named,
+        variables=cluster_extra_vars(extra_vars),
+        servers=read_servers(servers, ClusterStore(options.workspace, options.cluster))
+        if servers
+        else (),
+        driver=driver,
+        timeout=rebuilding.START_TIMEOUT if timeout is None else timeout,
+        start_services=start_services,
+    )
     click.echo(f"rebuilt cluster {options.cluster}")
     steps([("provision verify", "check that the cluster works")])
 
@@ -293,11 +284,9 @@ def restore(
 @_node_option
 @click.option("--move", is_flag=True, help="Copy the data to the new home.")
 @click.option("--empty", is_flag=True, help="Start without the data. Present files are renamed.")
-@_yes_option
+@yes_option
 @_json_option
 @click.argument("service", required=False)
-@common_options
-@click.pass_context
 @gated
 def home(
     ctx: click.Context,
@@ -306,7 +295,6 @@ def home(
     node: str | None,
     move: bool,
     empty: bool,
-    yes: bool,
     as_json: bool,
 ) -> None:
     """Show or change where services keep their data.
@@ -332,13 +320,12 @@ def home(
             "these options contradict each other",
             hint="use only one of --move and --empty, and --json only to list homes",
         )
-    with open_target(ctx) as target:
-        change_home(target, service, node, consent(yes=yes), with_data=move, empty=empty)
+    change_home(settings(ctx).store, service, node, with_data=move, empty=empty)
 
 
 def _show_homes(ctx: click.Context, service: str | None, *, as_json: bool) -> None:
 
-    with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
+    with open_swarm(ctx, complete=False) as operation:
         homes = Homes.read(operation.view)
         known, waiting = observe_swarm(operation).places, homes.waiting(operation.view)
         if service and service not in known:

@@ -9,19 +9,27 @@ import click
 
 from provision import hostport
 from provision.cli.context import common_options, settings
-from provision.cli.deployed import accept_losses_option, exec_, prune_builds, releases, rollback
+from provision.cli.deployed import (
+    accept_losses_option,
+    exec_,
+    naming_cluster,
+    prune_builds,
+    releases,
+    rollback,
+)
 from provision.cli.groups import CommandGroup
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.operation import (
-    consent,
     gated,
     gated_with_own_check,
     open_cluster,
+    yes_option,
 )
 from provision.cli.output import progress, steps
 from provision.errors import UsageError
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.commands.change import change_services
+lazy from provision.cluster.steps.caller import current
 lazy from provision.report.text import diff_lines
 lazy from provision.stacks import builds, commands, examples, project
 lazy from provision.stacks.commands import remove_stacks
@@ -113,9 +121,7 @@ _STACK_HEADINGS = {
 )
 @accept_losses_option
 @waiting_options
-@common_options
 @click.argument("name", metavar="STACK")
-@click.pass_context
 @gated_with_own_check
 def stack(
     ctx: click.Context,
@@ -134,7 +140,6 @@ def stack(
     detach: bool,
     timeout: float,
     profiles: tuple[str, ...] = (),
-    delete_volumes: bool = False,
 ) -> int:
     """Deploy a stack from Compose files, and wait until it runs.
 
@@ -178,19 +183,14 @@ def stack(
     definition = project.read_project(
         name, inputs, os.environ, _warn, build=build, profiles=profiles
     )
+    delete_volumes = current().consent.delete_volumes
     options = DeployOptions(
         check, prune, detach, timeout, resolve_image, with_registry_auth, delete_volumes
     )
-    prefix = "dry run: " if check else ""
-
-    def show(line: str) -> None:
-        progress("", prefix + settings(ctx).with_cluster(line))
-
     cluster = open_cluster(ctx)
-    built = builds.build_images(
-        cluster, definition.builds, show, on_manager=build_on_manager, check=check
-    )
-    result = commands.deploy(cluster, definition.stack, options, show, built, _warn)
+    with naming_cluster(ctx):
+        built = builds.build_images(cluster, definition.builds, on_manager=build_on_manager)
+        result = commands.deploy(cluster, definition.stack, options, built=built, warn=_warn)
     if diff:
         for line in diff_lines(result.get("diff")):
             click.echo(line)
@@ -209,9 +209,7 @@ def _warn(warning: str) -> None:
 
 @command.command("example")
 @waiting_options
-@common_options
 @click.argument("example", type=click.Choice(["web", "traefik"]))
-@click.pass_context
 @gated
 def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -> None:
     """Deploy an example stack, including its image.
@@ -235,14 +233,9 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
       provision deploy example traefik
     """
     options = DeployOptions(detach=detach, timeout=timeout)
-
-    with_cluster = settings(ctx).with_cluster
-
-    def show(node: str, line: str) -> None:
-        progress(node, with_cluster(line))
-
     cluster = open_cluster(ctx)
-    change_services(cluster, examples.plan(cluster, example, options, show))
+    with naming_cluster(ctx):
+        change_services(cluster, examples.plan(cluster, example, options))
     cluster = open_cluster(ctx)
     values = examples.environment_of(cluster, example)
     port = "8080" if example == "web" else values.get("TRAEFIK_PORT") or "80"
@@ -284,16 +277,14 @@ def _show_example_commands(cluster: Cluster, name: str, port: str) -> None:
 
 @command.command("rm")
 @click.option("-C", "--check", is_flag=True, help="Show what would be removed.")
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
-@common_options
+@yes_option
 @click.argument("stacks", nargs=-1, required=True, metavar="STACK...")
-@click.pass_context
 @gated_with_own_check
-def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -> None:
+def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool) -> None:
     """Remove stacks, and wait until their last task has stopped.
 
     Their services, networks, secrets, configs and releases are removed. Volumes are kept.
     """
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
-    remove_stacks(open_cluster(ctx), stacks, click.echo, consent(yes=yes))
+    remove_stacks(open_cluster(ctx), stacks)

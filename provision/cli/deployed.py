@@ -2,15 +2,16 @@
 
 import json
 import sys
-from collections.abc import Callable
+from contextlib import AbstractContextManager
 
 import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.operation import gated_with_own_check, open_cluster
 from provision.cli.output import progress, table
-from provision.terminal import clean, quantity
+from provision.terminal import quantity
 lazy from provision.cluster.connections.engines import engine_errors, manager_of
+lazy from provision.cluster.steps.caller import changed, current
 lazy from provision.stacks.commands import prune, roll_back
 lazy from provision.stacks.docker_client import run_in_service
 lazy from provision.stacks.releases import KEPT, History
@@ -36,9 +37,10 @@ _check_option = click.option(
 )
 
 
-def _printer(ctx: click.Context, check: bool) -> Callable[[str], None]:
+def naming_cluster(ctx: click.Context) -> AbstractContextManager[None]:
+    """Add --cluster to the commands in the block's lines of progress."""
     with_cluster = settings(ctx).with_cluster
-    return lambda line: progress("", clean("dry run: " * check + with_cluster(line)))
+    return changed(progress=lambda node, line: progress(node, with_cluster(line)))
 
 
 @click.command("releases")
@@ -77,9 +79,7 @@ def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
 )
 @accept_losses_option
 @_check_option
-@common_options
 @_stack_argument
-@click.pass_context
 @gated_with_own_check
 def rollback(
     ctx: click.Context,
@@ -90,7 +90,6 @@ def rollback(
     timeout: float,
     check: bool,
     with_registry_auth: bool = False,
-    delete_volumes: bool = False,
 ) -> None:
     """Return a whole stack to a release that has worked.
 
@@ -103,12 +102,10 @@ def rollback(
         check=check,
         timeout=timeout,
         with_registry_auth=with_registry_auth,
-        delete_volumes=delete_volumes,
+        delete_volumes=current().consent.delete_volumes,
     )
-    cluster = open_cluster(ctx)
-    running = roll_back(
-        cluster, name, number, options, _printer(ctx, check), runs_jobs=run_jobs
-    ).number
+    with naming_cluster(ctx):
+        running = roll_back(open_cluster(ctx), name, number, options, runs_jobs=run_jobs).number
     if not check:
         click.echo(f"stack {name} on cluster {settings(ctx).cluster}: running release {running}")
 
@@ -118,9 +115,7 @@ def rollback(
     "--keep", type=click.IntRange(1), metavar="N", help="Forget all but N releases first."
 )
 @_check_option
-@common_options
 @_stack_argument
-@click.pass_context
 @gated_with_own_check
 def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool) -> None:
     """Remove a stack's builds that no release needs from all nodes.
@@ -128,8 +123,9 @@ def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool
     Only the tags that deployments have given to builds are removed, with the stack's ended
     containers that still use them.
     """
-    count = prune(open_cluster(ctx), name, keep or KEPT, _printer(ctx, check), check=check)
-    _printer(ctx, check)(f"removed {quantity(count, 'image')}")
+    with naming_cluster(ctx):
+        count = prune(open_cluster(ctx), name, keep or KEPT)
+    current().narrate(f"removed {quantity(count, 'image')}")
 
 
 @click.command("exec", context_settings={"allow_interspersed_args": False})

@@ -1,33 +1,31 @@
 """provision down: remove a cluster and everything that was created for it."""
 
-from functools import partial
-
 import click
 
-from provision.cli.context import common_options, settings
+from provision.cli.context import settings
 from provision.cli.operation import (
     confirm,
     gated,
+    yes_option,
 )
-from provision.cli.output import progress, steps
+from provision.cli.output import steps
 from provision.errors import UsageError
 from provision.terminal import quantity
 lazy from provision.cluster.cluster import NoSuchCluster
 lazy from provision.cluster.commands.down import down
 lazy from provision.cluster.project.workspace import select_cluster, selected_cluster
+lazy from provision.cluster.steps.caller import current
 lazy from provision.machines.docker.guests import recorded
 lazy from provision.machines.store import ClusterStore
 
 
 @click.command("down")
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option(
     "--forget", is_flag=True, help="Only remove the cluster's files here, and change no node."
 )
-@common_options
-@click.pass_context
 @gated
-def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
+def command(ctx: click.Context, /, forget: bool) -> None:
     """Remove the cluster and everything created for it.
 
     This includes machines, volumes, networks, keys, and state. An imported cluster is only removed
@@ -54,8 +52,7 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
         removed_machines = down(
             settings(ctx).workspace,
             name,
-            accept=None if yes else partial(confirm, yes=False),
-            progress=progress,
+            accept=None if current().consent.yes else confirm,
             show=click.echo,
             forget=forget,
         )

@@ -1,14 +1,13 @@
 """provision drill: cause faults on a cluster, and print how long the recovery takes."""
 
 import json
-from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 lazy from collections.abc import Sequence
 
 import click
 
-from provision.cli.context import common_options, complete_nodes, extra_vars_option, settings
+from provision.cli.context import complete_nodes, extra_vars_option, settings
 from provision.cli.html_report import html_option
 from provision.cli.json_output import print_json
 from provision.cli.operation import gated
@@ -20,6 +19,7 @@ from provision.printing import heading
 lazy from provision.cluster.commands.drills.drill import Drill, Moment, Report
 lazy from provision.cluster.commands.drills.run import DRILLS, Observer, run_drills
 lazy from provision.cluster.nodes.data.last_backup import without
+lazy from provision.cluster.steps.caller import changed, current
 lazy from provision.data.drill import drill_restore
 lazy from provision.data.rebuilding import START_TIMEOUT
 lazy from provision.report.record import CheckRecord, CommandRecord, DrillRecord
@@ -63,8 +63,6 @@ _RESTORE_SUMMARY = "rebuild the latest backup on an isolated throwaway cluster"
 )
 @extra_vars_option
 @html_option
-@common_options
-@click.pass_context
 @gated
 def command(
     ctx: click.Context,
@@ -115,14 +113,11 @@ def command(
     if name == RESTORE:
         reports = [_restore(ctx, observer, is_quiet=is_json_output, **restore)]
     else:
-        reports = run_drills(
-            settings(ctx).workspace,
-            settings(ctx).cluster,
-            drills,
-            node=node,
-            observer=observer,
-            progress=lambda machine, line: click.echo(line, err=True),
-        )
+        common = settings(ctx)
+        with changed(progress=lambda machine, line: click.echo(line, err=True)):
+            reports = run_drills(
+                common.workspace, common.cluster, drills, node=node, observer=observer
+            )
     passed = all(result.passed for result in reports)
     documents = [result.document() for result in reports]
     document = {"drills": documents, "passed": passed} if name == ALL else documents[0]
@@ -151,13 +146,9 @@ def _restore(
 ) -> Report:
 
     options, place = settings(ctx), open_repository(ctx, repository, password_file)
-    if not options.check:
+    if not current().check:
         observer.on_begin(Drill(RESTORE, _RESTORE_SUMMARY, lambda run: None))
-    with (
-        settings(ctx).open_output()
-        if options.verbosity and not is_quiet
-        else nullcontext() as output
-    ):
+    with changed(open_output=options.open_output if options.verbosity and not is_quiet else None):
         report = drill_restore(
             options.workspace,
             options.cluster,
@@ -167,7 +158,6 @@ def _restore(
             timeout=timeout or START_TIMEOUT,
             variables=cluster_extra_vars(extra_vars),
             on_moment=observer.on_moment,
-            output=output,
         )
     observer.on_end(report)
     return report

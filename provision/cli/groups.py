@@ -9,7 +9,6 @@ import click
 lazy from click.shell_completion import CompletionItem
 
 from provision import workflow_commands
-from provision.cli.context import settings
 from provision.errors import UsageError, did_you_mean
 
 Table = Mapping[str, tuple[str, str]]
@@ -56,15 +55,6 @@ def _docker_hint(ctx: click.Context, name: str) -> str | None:
     return f"run `provision docker {DOCKER_GUESSES[guess]}`" if guess in DOCKER_GUESSES else None
 
 
-def _flag(*names: str, **options: Any) -> click.Option:
-    """Return a flag whose value goes to ``Invocation`` instead of the command."""
-
-    def remember(ctx: click.Context, option: click.Parameter, value: bool) -> None:
-        setattr(settings(ctx), str(option.name), value)
-
-    return click.Option(names, is_flag=True, expose_value=False, callback=remember, **options)
-
-
 def _check_seconds(ctx: click.Context, _: click.Parameter, value: float | None) -> float | None:
     if value is not None and value < 0:
         raise click.BadParameter(f"use 0 or more seconds, not {value:g}")
@@ -88,9 +78,10 @@ def with_conventions(command: click.Command) -> click.Command:
         options["--check"].opts.insert(0, "-C")
     is_gated = getattr(command.callback, "is_gated", False)
     if is_gated and "--yes" not in options:
-        command.params.append(_flag("-y", "--yes", help="Do not ask if a step needs confirmation."))
+        text = "Do not ask if a step needs confirmation."
+        command.params.append(click.Option(["-y", "--yes"], is_flag=True, help=text))
     if is_gated and "--delete-volumes" not in options:  # Few need it, and the refusal names it.
-        command.params.append(_flag("--delete-volumes", hidden=True))
+        command.params.append(click.Option(["--delete-volumes"], is_flag=True, hidden=True))
     for option in command.params:
         if isinstance(option.type, click.types.IntParamType | click.types.FloatParamType):
             option.callback = option.callback or _VALIDATORS.get(str(option.name))

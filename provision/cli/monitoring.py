@@ -7,7 +7,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import gated, open_cluster, open_target
+from provision.cli.operation import gated, open_cluster
 from provision.cli.output import steps, table
 from provision.printing import heading
 from provision.terminal import clean
@@ -33,9 +33,7 @@ def command() -> None:
 
 
 @command.command("install")
-@common_options
 @click.argument("node", required=False, shell_complete=complete_nodes)
-@click.pass_context
 @gated
 def install(ctx: click.Context, /, node: str | None) -> None:
     """Install Prometheus and metrics exporters.
@@ -44,8 +42,7 @@ def install(ctx: click.Context, /, node: str | None) -> None:
     The first installation restarts Docker, one node at a time. Run this command again after you
     add or remove nodes.
     """
-    with open_target(ctx) as target:
-        host = install_prometheus(target, node)
+    host = install_prometheus(settings(ctx).store, node)
     click.echo(
         f"cluster {settings(ctx).cluster}: Prometheus on {host.name} collects metrics from all "
         "nodes"

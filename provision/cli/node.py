@@ -9,11 +9,10 @@ from provision.cli import node_upgrade
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
-    consent,
     delete_volumes_option,
     gated,
-    open_operation,
-    open_target,
+    open_swarm,
+    yes_option,
 )
 from provision.cli.output import table
 from provision.errors import UsageError
@@ -21,11 +20,9 @@ lazy from provision.cluster.commands import node as commands
 lazy from provision.cluster.commands.node import set_availability
 lazy from provision.cluster.commands.replace import replace as replace_node
 lazy from provision.cluster.nodes.listing import rows
-lazy from provision.cluster.steps.operation import SwarmOperation
 lazy from provision.data.commands import evacuation
 
 node_argument = click.argument("node", metavar="NODE", shell_complete=complete_nodes)
-yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 move_option = click.option(
     "--move-data", is_flag=True, help="Move services to other nodes together with their data."
 )
@@ -60,7 +57,7 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
       provision node ls
       provision node ls --json
     """
-    with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
+    with open_swarm(ctx, complete=False) as operation:
         nodes = rows(operation)
     if as_json:
         click.echo(json.dumps([dataclasses.asdict(node) for node in nodes], indent=2))
@@ -84,8 +81,6 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
 @click.option("--no-wait", is_flag=True, help="Do not wait for tasks to start elsewhere.")
 @move_option
 @timeout_option
-@common_options
-@click.pass_context
 @gated
 def drain(
     ctx: click.Context, /, node: str, no_wait: bool, timeout: float, move_data: bool = False
@@ -99,36 +94,29 @@ def drain(
     several replicas would start elsewhere without its data, this command needs --delete-volumes.
     """
     wait = None if no_wait else timeout
-    with open_target(ctx) as target:
-        set_availability(target, node, "drain", wait, evacuation if move_data else None)
+    set_availability(settings(ctx).store, node, "drain", wait, evacuation if move_data else None)
 
 
 @command.command("pause")
 @node_argument
-@common_options
-@click.pass_context
 @gated
 def pause(ctx: click.Context, /, node: str) -> None:
     """Stop assigning new tasks to a node.
 
     Running tasks are not affected.
     """
-    with open_target(ctx) as target:
-        set_availability(target, node, "pause")
+    set_availability(settings(ctx).store, node, "pause")
 
 
 @command.command("activate")
 @node_argument
-@common_options
-@click.pass_context
 @gated
 def activate(ctx: click.Context, /, node: str) -> None:
     """Assign tasks to a drained or paused node again.
 
     Tasks that have moved to other nodes stay there.
     """
-    with open_target(ctx) as target:
-        set_availability(target, node, "active")
+    set_availability(settings(ctx).store, node, "active")
 
 
 @command.command("label")
@@ -137,8 +125,6 @@ def activate(ctx: click.Context, /, node: str) -> None:
 @click.option(
     "--remove", "removed", multiple=True, metavar="KEY", help="Remove a label. Repeatable."
 )
-@common_options
-@click.pass_context
 @gated
 def label(
     ctx: click.Context, /, node: str, labels: tuple[str, ...], removed: tuple[str, ...]
@@ -158,34 +144,27 @@ def label(
             "the label is missing",
             hint="add KEY=VALUE, or run `provision node ls` to see the current labels",
         )
-    with open_target(ctx) as target:
-        commands.label(target, node, dict(text.split("=", 1) for text in labels), removed)
+    commands.label(settings(ctx).store, node, dict(text.split("=", 1) for text in labels), removed)
 
 
 @command.command("promote")
 @node_argument
-@common_options
-@click.pass_context
 @gated
 def promote(ctx: click.Context, /, node: str) -> None:
     """Make a node a swarm manager and Consul server."""
-    with open_target(ctx) as target:
-        commands.promote(target, node)
+    commands.promote(settings(ctx).store, node)
 
 
 @command.command("demote")
 @node_argument
 @click.option("--force", is_flag=True, help="Demote even if the cluster loses fault tolerance.")
-@common_options
-@click.pass_context
 @gated
 def demote(ctx: click.Context, /, node: str, force: bool) -> None:
     """Make a node a swarm worker and Consul client.
 
     Refuses if the cluster would lose quorum, even with --force.
     """
-    with open_target(ctx) as target:
-        commands.demote(target, node, force=force)
+    commands.demote(settings(ctx).store, node, force=force)
 
 
 @command.command("remove")
@@ -199,18 +178,9 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
 @yes_option
 @delete_volumes_option
 @timeout_option
-@common_options
-@click.pass_context
 @gated
 def remove(
-    ctx: click.Context,
-    /,
-    node: str,
-    force: bool,
-    yes: bool,
-    delete_volumes: bool,
-    timeout: float,
-    move_data: bool = False,
+    ctx: click.Context, /, node: str, force: bool, timeout: float, move_data: bool = False
 ) -> None:
     """Remove a node from the cluster and destroy its machine.
 
@@ -220,10 +190,8 @@ def remove(
 
     If this command is interrupted, run it again to continue.
     """
-    answers = consent(yes=yes, delete_volumes=delete_volumes)
     moving = evacuation if move_data else None
-    with open_target(ctx) as target:
-        commands.remove(target, node, answers, force=force, wait=timeout, evacuation=moving)
+    commands.remove(settings(ctx).store, node, force=force, wait=timeout, evacuation=moving)
 
 
 @command.command("replace")
@@ -234,8 +202,6 @@ def remove(
 @yes_option
 @delete_volumes_option
 @timeout_option
-@common_options
-@click.pass_context
 @gated
 def replace(
     ctx: click.Context,
@@ -244,8 +210,6 @@ def replace(
     release: str | None,
     force: bool,
     no_copy: bool,
-    yes: bool,
-    delete_volumes: bool,
     timeout: float,
 ) -> None:
     """Destroy a node's machine and create it again, with its data.
@@ -257,18 +221,15 @@ def replace(
 
     If this command is interrupted, run it again to continue.
     """
-    with settings(ctx).open_output() as output:
-        replace_node(
-            settings(ctx).workspace,
-            settings(ctx).cluster,
-            node,
-            output=output,
-            force=force,
-            wait=timeout,
-            release=release,
-            consent=consent(yes=yes, delete_volumes=delete_volumes),
-            copy=not no_copy,
-        )
+    replace_node(
+        settings(ctx).workspace,
+        settings(ctx).cluster,
+        node,
+        force=force,
+        wait=timeout,
+        release=release,
+        copy=not no_copy,
+    )
 
 
 command.add_command(node_upgrade.command)

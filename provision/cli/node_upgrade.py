@@ -6,8 +6,8 @@ from pathlib import Path
 
 import click
 
-from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.operation import consent, delete_volumes_option, gated, open_target
+from provision.cli.context import complete_nodes, settings
+from provision.cli.operation import delete_volumes_option, gated, yes_option
 from provision.errors import EXIT_ABORTED, UsageError
 from provision.invocation.invocation import Invocation
 lazy from provision.cluster.cluster import Cluster
@@ -25,19 +25,10 @@ lazy from provision.commands.vaults import playbook_vault
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="Run this playbook on each node instead of installing updates.",
 )
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @delete_volumes_option
-@common_options
-@click.pass_context
 @gated
-def command(
-    ctx: click.Context,
-    /,
-    nodes: tuple[str, ...],
-    playbook: Path | None,
-    yes: bool,
-    delete_volumes: bool,
-) -> None:
+def command(ctx: click.Context, /, nodes: tuple[str, ...], playbook: Path | None) -> None:
     """Install system updates, one node at a time.
 
     Drains a node, installs the distribution's updates, reboots it if necessary, and waits until the
@@ -53,8 +44,7 @@ def command(
         own = OwnPlaybook(
             playbook, partial(_hosts, common, playbook), partial(_play, common, playbook)
         )
-    with open_target(ctx) as target:
-        omissions = upgrade(target, nodes, own, consent(yes=yes, delete_volumes=delete_volumes))
+    omissions = upgrade(settings(ctx).store, nodes, own)
     if playbook:
         click.echo(f"finished {playbook}")
     elif omissions:

@@ -90,7 +90,7 @@ def take_passwords(ctx: click.Context) -> None:
     """Pass on the options that have been parsed since the last call."""
     invocation = ctx.ensure_object(Invocation)
     # --yes trusts unknown host keys in advance.
-    invocation.passwords.for_unknown_keys = bool(ctx.params.get("yes") or invocation.yes)
+    invocation.passwords.for_unknown_keys = bool(ctx.params.get("yes"))
     for option, value in ctx.meta.pop(__name__, {}).items():
         invocation.passwords.take(option, value)
 

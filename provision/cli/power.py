@@ -2,9 +2,8 @@
 
 import click
 
-from provision.cli.context import common_options, settings
+from provision.cli.context import settings
 from provision.cli.operation import (
-    consent,
     delete_volumes_option,
     gated,
 )
@@ -14,10 +13,8 @@ lazy from provision.cluster.commands import power
 
 @click.command("stop")
 @delete_volumes_option
-@common_options
-@click.pass_context
 @gated
-def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
+def stop(ctx: click.Context, /) -> None:
     """Stop all machines, and keep their data.
 
     Volumes, images, services and Consul's data stay on the machines, and `provision start` brings
@@ -27,13 +24,7 @@ def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
     A cluster with existing servers is refused, because provision cannot switch them on again.
     """
     name = settings(ctx).cluster
-    with settings(ctx).open_output() as output:
-        machines = power.stop(
-            settings(ctx).workspace,
-            name,
-            output=output,
-            consent=consent(yes=False, delete_volumes=delete_volumes),
-        )
+    machines = power.stop(settings(ctx).workspace, name)
     click.echo(f"stopped cluster {name}" if machines else f"cluster {name} is already stopped")
     steps([("provision start", "start it again")])
 
@@ -47,8 +38,6 @@ def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
     show_default=True,
     help="Time for each health check to pass.",
 )
-@common_options
-@click.pass_context
 @gated
 def start(ctx: click.Context, /, timeout: int) -> None:
     """Start all machines, and wait until the cluster is healthy.
@@ -58,8 +47,7 @@ def start(ctx: click.Context, /, timeout: int) -> None:
     bootstrap` has not formed yet. Existing servers must be switched on already.
     """
     name = settings(ctx).cluster
-    with settings(ctx).open_output() as output:
-        result = power.start(settings(ctx).workspace, name, output=output, timeout=timeout)
+    result = power.start(settings(ctx).workspace, name, timeout=timeout)
     if result.next_step:
         click.echo(f"cluster {name} is running, but is not complete yet")
         steps([result.next_step])

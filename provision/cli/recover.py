@@ -2,13 +2,11 @@
 
 import click
 
-from provision.cli.context import common_options, complete_nodes
+from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import consent, gated, open_target
+from provision.cli.operation import gated, yes_option
 from provision.cli.output import steps
 lazy from provision.cluster.commands import recover
-
-yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
 
 @click.group("recover", cls=CommandGroup)
@@ -23,16 +21,13 @@ def command() -> None:
 
 @command.command("consul")
 @yes_option
-@common_options
-@click.pass_context
 @gated
-def consul(ctx: click.Context, /, yes: bool) -> None:
+def consul(ctx: click.Context, /) -> None:
     """Form a new Consul cluster from the remaining servers.
 
     Use this when the other servers are permanently lost. Refuses while there is a quorum.
     """
-    with open_target(ctx) as target:
-        recover.consul(target, consent(yes=yes))
+    recover.consul(settings(ctx).store)
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -49,10 +44,8 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
     help="Manager whose state to keep. [default: the one with the newest Raft log]",
 )
 @yes_option
-@common_options
-@click.pass_context
 @gated
-def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
+def swarm(ctx: click.Context, /, node: str | None) -> None:
     """Form a new swarm from one of the remaining managers.
 
     Use this when too many managers are permanently lost. Refuses while there is a quorum.
@@ -61,8 +54,7 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     cluster's state folder. Other remaining managers leave, and join again with `provision
     bootstrap`.
     """
-    with open_target(ctx) as target:
-        recover.swarm(target, node, consent(yes=yes))
+    recover.swarm(settings(ctx).store, node)
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -74,15 +66,12 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
 @command.command("manager")
 @click.argument("node", metavar="NODE", shell_complete=complete_nodes)
 @yes_option
-@common_options
-@click.pass_context
 @gated
-def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
+def manager(ctx: click.Context, /, node: str) -> None:
     """Reset a manager that is back after `recover swarm`.
 
     The manager leaves the old swarm. Its outdated copy of the swarm's state and its swarm
     containers are removed. Refuses if it belongs to the recovered swarm, or to an unrelated one.
     """
-    with open_target(ctx) as target:
-        recover.manager(target, node, consent(yes=yes))
+    recover.manager(settings(ctx).store, node)
     steps([("provision bootstrap swarm", "join it to the swarm")])

@@ -6,14 +6,15 @@ import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import consent, gated
-from provision.cli.output import progress, steps, table
+from provision.cli.operation import gated, yes_option
+from provision.cli.output import steps, table
 from provision.notices import Notice
 from provision.terminal import clean
 lazy from provision import grouping
 lazy from provision.cluster import snapshot_files
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.commands import snapshot
+lazy from provision.cluster.steps.caller import showing
 lazy from provision.errors import DataError
 
 
@@ -35,8 +36,6 @@ def command() -> None:
 @command.command("save")
 @click.argument("name")
 @click.option("--force", is_flag=True, help="Replace a snapshot with this name.")
-@common_options
-@click.pass_context
 @gated
 def save(ctx: click.Context, /, name: str, force: bool) -> None:
     """Save the machines and the state as NAME.
@@ -44,15 +43,14 @@ def save(ctx: click.Context, /, name: str, force: bool) -> None:
     All machines pause while their disks are copied. A cluster with existing servers is refused.
     """
     common = settings(ctx)
-    with settings(ctx).open_output() as output:
-        snapshot.save(common.workspace, common.cluster, name, replaces=force, output=output)
+    snapshot.save(common.workspace, common.cluster, name, replaces=force)
     click.echo(f"saved snapshot {name} of cluster {common.cluster}")
     steps([(f"provision snapshot restore {name}", "go back to it")])
 
 
 @command.command("restore")
 @click.argument("name")
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option(
     "--timeout",
     type=click.IntRange(min=1),
@@ -61,21 +59,17 @@ def save(ctx: click.Context, /, name: str, force: bool) -> None:
     show_default=True,
     help="Time for each health check to pass.",
 )
-@common_options
-@click.pass_context
 @gated
-def restore(ctx: click.Context, /, name: str, yes: bool, timeout: int) -> None:
+def restore(ctx: click.Context, /, name: str, timeout: int) -> None:
     """Go back to the snapshot NAME, and discard all newer data.
 
     Removed machines come back, and newer ones are destroyed. The machines boot as after a power
     cut, and this command returns when the cluster is healthy. The snapshot stays.
     """
     common = settings(ctx)
-    with settings(ctx).open_output() as output:
-        snapshot.restore(
-            common.workspace, common.cluster, name, consent=consent(yes=yes), output=output
-        )
-        started = snapshot.resume(common.workspace, common.cluster, name, output, timeout)
+    with showing():
+        snapshot.restore(common.workspace, common.cluster, name)
+        started = snapshot.resume(common.workspace, common.cluster, name, timeout)
     click.echo(f"restored snapshot {name} of cluster {common.cluster}")
     if started.next_step:
         steps([started.next_step])
@@ -108,9 +102,7 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
 
 @command.command("rm")
 @click.argument("names", nargs=-1, required=True, metavar="NAME...")
-@common_options
-@click.pass_context
 @gated
 def rm(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Remove snapshots. The machines stay as they are."""
-    snapshot.remove(settings(ctx).workspace, settings(ctx).cluster, names, progress)
+    snapshot.remove(settings(ctx).workspace, settings(ctx).cluster, names)

@@ -7,15 +7,14 @@ from pathlib import Path
 
 import click
 
-from provision.cli.context import common_options, complete_nodes
+from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
-    consent,
     gated,
     gated_with_own_check,
     open_cluster,
-    open_operation,
-    open_target,
+    open_swarm,
+    yes_option,
 )
 from provision.cli.output import steps, table
 from provision.cli.password_options import vault_options
@@ -25,7 +24,6 @@ from provision.invocation.vault_passwords import configured_vault, vault_from
 from provision.notices import Notice
 lazy from provision.access.swarm import answering_manager, members
 lazy from provision.cluster.commands import swarm
-lazy from provision.cluster.steps.operation import SwarmOperation
 lazy from provision.cluster.swarm.backup import read_backup
 lazy from provision.cluster.swarm.credentials import mask, read_tokens
 lazy from provision.cluster.swarm.upgrade import Upgrade
@@ -59,7 +57,7 @@ def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
     Use them to join nodes that provision does not manage. Keep the manager token secret: anyone who
     has it can control the swarm.
     """
-    with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
+    with open_swarm(ctx) as operation:
         join_tokens = read_tokens(operation)
     visible_tokens = {
         name: token if show else mask(token)
@@ -77,21 +75,16 @@ def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
 
 @command.command("rotate-tokens")
 @role_argument
-@common_options
-@click.pass_context
 @gated
 def rotate_tokens(ctx: click.Context, /, role: str) -> None:
     """Replace the join tokens.
 
     Nodes that have joined stay in the swarm. `provision swarm tokens --show` prints the new tokens.
     """
-    with open_target(ctx) as target:
-        swarm.rotate_tokens(target, role)
+    swarm.rotate_tokens(settings(ctx).store, role)
 
 
 @command.command("rotate-ca")
-@common_options
-@click.pass_context
 @gated
 def rotate_ca(ctx: click.Context, /) -> None:
     """Replace the swarm's certificate authority.
@@ -99,14 +92,11 @@ def rotate_ca(ctx: click.Context, /) -> None:
     Waits until every node has a new certificate. Services are not interrupted. The join tokens
     change as well. Refuses if a node does not respond.
     """
-    with open_target(ctx) as target:
-        swarm.rotate_authority(target)
+    swarm.rotate_authority(settings(ctx).store)
 
 
 @command.command("autolock")
 @click.argument("state", type=click.Choice(["on", "off"]))
-@common_options
-@click.pass_context
 @gated
 def autolock(ctx: click.Context, /, state: str) -> None:
     """Turn autolock on or off.
@@ -117,8 +107,7 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     Warning: while autolock is on, `provision recover swarm` is impossible, and backups cannot save
     the services. Take a backup before you turn it on.
     """
-    with open_target(ctx) as target:
-        swarm.set_autolock(target, enabled=state == "on")
+    swarm.set_autolock(settings(ctx).store, enabled=state == "on")
     secrets = open_cluster(ctx).store.secrets
     click.echo(f"autolock is {state}")
     if state == "on":
@@ -133,13 +122,10 @@ def autolock(ctx: click.Context, /, state: str) -> None:
 
 
 @command.command("unlock")
-@common_options
-@click.pass_context
 @gated
 def unlock(ctx: click.Context, /) -> None:
     """Unlock managers that have restarted."""
-    with open_target(ctx) as target:
-        was_locked = swarm.unlock(target)
+    was_locked = swarm.unlock(settings(ctx).store)
     if not was_locked:
         click.echo("no manager is locked")
 
@@ -147,16 +133,13 @@ def unlock(ctx: click.Context, /) -> None:
 @command.command("unlock-key")
 @click.option("--rotate", is_flag=True, help="Replace the key first.")
 @click.option("--show", is_flag=True, help="Show the key in full.")
-@common_options
-@click.pass_context
 @gated
 def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
     """Print or replace the unlock key.
 
     Old keys are kept, because a manager that is down during the rotation still needs one.
     """
-    with open_target(ctx) as target:
-        key = swarm.unlock_key(target, rotate=rotate)
+    key = swarm.unlock_key(settings(ctx).store, rotate=rotate)
     click.echo(key if show else f"{key[:12]}…")
 
 
@@ -170,8 +153,6 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
     is_flag=True,
     help="Upgrade a node even if its tasks cannot run elsewhere and have to stop.",
 )
-@common_options
-@click.pass_context
 @gated_with_own_check
 def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) -> None:
     """Upgrade Docker, one node at a time.
@@ -193,13 +174,12 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
             click.echo()
 
     try:
-        with open_target(ctx) as target:
-            swarm.upgrade(target, show, keep_backup=not no_backup, force=force)
+        swarm.upgrade(settings(ctx).store, show, keep_backup=not no_backup, force=force)
     finally:
         if check and rows:
             table(header, rows)
     if not check:
-        with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
+        with open_swarm(ctx) as operation:
             entries = members(operation.view, answering_manager(operation.view))
             click.echo()
             table(("NODE", "DOCKER"), sorted((entry.name, entry.engine) for entry in entries))
@@ -214,8 +194,6 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
 )
 @vault_options
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
-@common_options
-@click.pass_context
 @gated
 def backup(
     ctx: click.Context,
@@ -238,8 +216,7 @@ def backup(
     """
     vault = _vault(vault_files, vault_ids, ask_vault_pass)
     vault = vault or vault_to_write(_PASSWORD_OPTION)
-    with open_target(ctx) as target:
-        summary = swarm.backup(target, file, node, vault)
+    summary = swarm.backup(settings(ctx).store, file, node, vault)
     for line in summary.lines():
         click.echo(line)
     click.echo(f"saved a backup of cluster {summary.cluster} to {file}, encrypted")
@@ -252,18 +229,15 @@ def backup(
     metavar="NODE",
     help="Manager to restore to. [default: the one with the backup's address, or the first]",
 )
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @vault_options
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
-@common_options
-@click.pass_context
 @gated
 def restore(
     ctx: click.Context,
     /,
     file: Path,
     node: str | None,
-    yes: bool,
     vault_files: tuple[str, ...],
     vault_ids: tuple[str, ...],
     ask_vault_pass: bool,
@@ -277,8 +251,7 @@ def restore(
     """
     vault = _vault(vault_files, vault_ids, ask_vault_pass)
     archive = read_backup(file, vault or vault_to_read(file, _PASSWORD_OPTION))
-    with open_target(ctx) as target:
-        swarm.restore(target, archive, node, consent(yes=yes))
+    swarm.restore(settings(ctx).store, archive, node)
     steps([("provision verify", "check that the cluster works")])
 
 

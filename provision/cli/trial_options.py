@@ -16,6 +16,7 @@ from provision.cli.password_options import take_passwords
 from provision.cli.plan import show, up_options
 from provision.cli.play import play_options
 from provision.errors import UsageError
+lazy from provision.cluster.steps.caller import consenting
 lazy from provision.commands.play_request import PlayRequest
 lazy from provision.commands.up_options import UpOptions
 lazy from provision.invocation.vault_passwords import vault_from
@@ -102,7 +103,7 @@ def read_options(
     **options: Any,
 ) -> TrialOptions:
     """Return the values of a command's options, and let its `up` ask on this terminal."""
-    settings(ctx).prompt, settings(ctx).show_plan = terminal_prompt(), show
+    ctx.with_resource(consenting(prompt=terminal_prompt(), show_plan=show))
     up = _with_releases(UpOptions(**_parse(ctx, _UP_GRAMMAR, up_words.split())), nodes, releases)
     play, passwords = read_play_options(ctx, arguments), settings(ctx).passwords
     vault_options = (play.vault_files, play.vault_ids, play.ask_vault_pass)

@@ -5,16 +5,17 @@ from typing import Any
 import click
 
 from provision import grouping
-from provision.cli.context import common_options, settings
+from provision.cli.context import settings
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.html_report import html_option
-from provision.cli.operation import gated, terminal_prompt
+from provision.cli.operation import gated
 from provision.cli.output import node_table, steps
 from provision.cli.plan import counted, show, show_whole, up_options
 from provision.printing import heading, paragraph
 from provision.terminal import clean
 lazy from provision.cluster.inventories.machines import hosts_without_machines
 lazy from provision.cluster.model.declaration import PLAIN
+lazy from provision.cluster.steps.caller import consenting, current
 lazy from provision.cluster.survey import versions
 lazy from provision.cluster.up import Up
 lazy from provision.commands.up import up
@@ -46,8 +47,6 @@ _HEADINGS = {
 @click.command("up", cls=SectionedCommand, headings=_HEADINGS)
 @up_options
 @html_option
-@common_options
-@click.pass_context
 @gated
 def command(ctx: click.Context, /, **options: Any) -> None:
     """Create machines and install Docker and Consul on them.
@@ -76,10 +75,9 @@ def command(ctx: click.Context, /, **options: Any) -> None:
     or --memory resizes containers while they run, and restarts VMs one at a time. `-e
     ansible_user=USER` changes the login user of running machines that provision has created.
     """
-    invocation = settings(ctx)
-    invocation.prompt = terminal_prompt()
-    invocation.show_plan = show_whole if invocation.check else show
-    _show(up(UpOptions(**options), invocation), installed=not options["no_install"])
+    with consenting(show_plan=show_whole if current().check else show):
+        result = up(UpOptions(**options), settings(ctx))
+    _show(result, installed=not options["no_install"])
 
 
 def _show(result: Up, *, installed: bool) -> None:

@@ -1,6 +1,7 @@
 """Create or resize a cluster from a program. ``commands/up/`` has the code."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -8,9 +9,11 @@ from provision.cluster.commands.up import command
 from provision.cluster.commands.up.changes import UpPlan
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.result import Up
+from provision.cluster.commands.up.review import refuse_plan
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.model.shape import Shape
 from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.steps.caller import changed
 from provision.cluster.steps.consent import Consent
 from provision.cluster.swarm.drain import DRAIN_TIMEOUT
 from provision.report.command_output import CommandOutput
@@ -60,4 +63,8 @@ def up(
     if not isinstance(options, ClusterRequest):
         options = ClusterRequest(**{k: value for k, value in options.items() if value is not None})
     request = UpRequest(options, driver, driver_options or {}, install, project, variables, wait)
-    return command.up(workspace, name, request, output or CommandOutput(), approve, consent)
+    answers = consent or Consent(yes=approve is not None, show_plan=refuse_plan)
+    if approve:
+        answers = replace(answers, show_plan=lambda _, plan: approve(plan))
+    with changed(consent=answers, output=output or CommandOutput(), open_output=None):
+        return command.up(workspace, name, request, reviews_adoption=consent is None)

@@ -1,7 +1,6 @@
 """`provision up` and `provision plan`: combine their options with the project."""
 
 from dataclasses import asdict, fields
-from functools import partial
 from pathlib import Path
 
 from provision.cluster.commands.up.request import UpRequest
@@ -9,7 +8,7 @@ from provision.cluster.model.request import ClusterRequest
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.servers import read_servers
 from provision.cluster.servers.arguments import refuse_lost_inventories
-from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.caller import consenting, current, showing
 from provision.commands.cluster_inventory import rehearsed_inventory
 from provision.commands.machine_source import applicable_project
 from provision.commands.up_options import UpOptions
@@ -24,12 +23,17 @@ lazy from provision.cluster.commands.up.result import Up
 
 def up(options: UpOptions, invocation: Invocation) -> Up:
     """Create or update the selected cluster. ``provision.cluster.up`` lists the errors."""
-    name, show_plan = invocation.cluster, invocation.show_plan
-    approve = partial(show_plan, name) if show_plan else None
-    consent = Consent(options.yes, options.delete_volumes, echo, invocation.prompt)
-    with invocation.open_output() as output:
+    consent = current().consent
+    yes, delete_volumes = (
+        options.yes or consent.yes,
+        options.delete_volumes or consent.delete_volumes,
+    )
+    with (
+        consenting(yes=yes, delete_volumes=delete_volumes, show=echo),
+        showing(invocation.open_output),
+    ):
         request = up_request(options, invocation)
-        return command.up(invocation.workspace, name, request, output, approve, consent)
+        return command.up(invocation.workspace, invocation.cluster, request)
 
 
 def up_request(options: UpOptions, invocation: Invocation) -> UpRequest:

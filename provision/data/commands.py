@@ -9,10 +9,10 @@ from pathlib import Path
 from provision import grouping
 from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
-from provision.cluster.commands.change import Target, change_cluster
+from provision.cluster.commands.change import change_cluster
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.placement import pins, rejoin
-from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.operation import Operation, SwarmOperation
 from provision.cluster.steps.step import Step, Wrapper, with_approval
 from provision.data import contents, observe
@@ -30,6 +30,7 @@ from provision.data.steps.expiry import Expire
 from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
 from provision.errors import UsageError
+from provision.machines.store import ClusterStore
 from provision.notices import Notice
 from provision.terminal import clean
 from provision.threads import ThreadPool
@@ -38,7 +39,7 @@ _UNPIN_TIMEOUT = 15.0
 
 
 def take_backup(
-    target: Target,
+    store: ClusterStore,
     repository: Repository,
     keep: Mapping[str, int],
     *,
@@ -63,39 +64,27 @@ def take_backup(
         show(items)
         if plain := backup.operation.cluster.declaration.plain_names:
             names = grouping.names(plain)
-            target.output.progress(
-                "", Notice.warning(f"a backup leaves out the plain machines: {names}")
-            )
+            progress("", Notice.warning(f"a backup leaves out the plain machines: {names}"))
         return planned
 
-    change_cluster(target, SwarmOperation, steps, complete=False, context=begin)
+    change_cluster(store, SwarmOperation, steps, complete=False, context=begin)
     return runs[-1]
 
 
 def restore_data(
-    target: Target,
-    repository: Repository,
-    named: str | None,
-    request: RestoreRequest,
-    consent: Consent,
+    store: ClusterStore, repository: Repository, named: str | None, request: RestoreRequest
 ) -> None:
     """Restore the data of a service or volume in a running cluster."""
     steps = partial(restore, repository=repository, named=named, request=request)
-    change_cluster(target, SwarmOperation, steps, complete=False, consent=consent)
+    change_cluster(store, SwarmOperation, steps, complete=False)
 
 
 def change_home(
-    target: Target,
-    service: str,
-    node: str | None,
-    consent: Consent,
-    *,
-    with_data: bool,
-    empty: bool,
+    store: ClusterStore, service: str, node: str | None, *, with_data: bool, empty: bool
 ) -> None:
     """Give a service another home, with its data, with the copy that is there, or empty."""
     steps = partial(rehoming, service=service, named=node, with_data=with_data, empty=empty)
-    change_cluster(target, SwarmOperation, steps, complete=False, consent=consent)
+    change_cluster(store, SwarmOperation, steps, complete=False)
 
 
 def back_up(

@@ -19,10 +19,10 @@ from provision.cluster.commands.drills.last_restore import FOLDER, LastRestoreDr
 from provision.cluster.commands.throwaway import throwaway
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.connections import node_ssh
-from provision.cluster.executor import caller
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.request import apply
 from provision.cluster.servers import ShownServers
+from provision.cluster.steps.caller import Caller, calling, changed, current, showing
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.steps.step import Step, Wrapper
 from provision.data import copied_settings, drill_cluster
@@ -37,7 +37,6 @@ from provision.machines.docker.isolation import Isolation
 from provision.machines.docker.network import unused_subnets
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
-from provision.report.command_output import CommandOutput
 from provision.report.record import Measurement
 from provision.terminal import clean
 
@@ -68,6 +67,7 @@ class RestoreReport(Report):
     not_saved: Sequence[str] = ()
 
 
+@showing()
 def drill_restore(
     workspace: Path,
     name: str,
@@ -78,7 +78,6 @@ def drill_restore(
     timeout: float = START_TIMEOUT,
     variables: Mapping[str, Any] | None = None,
     on_moment: Callable[[Moment], None] = lambda moment: None,
-    output: CommandOutput | None = None,
 ) -> RestoreReport:
     """Rebuild the named or the latest backup of a cluster in containers, and remove them again.
 
@@ -95,12 +94,13 @@ def drill_restore(
     """
     backup = Backup.open(repository, ClusterStore(workspace, name), named)
     root, saved = workspace / FOLDER, SavedCluster(_ignoring(backup, ignored))
-    drill = _Drill(saved, timeout, variables or {}, on_moment, output or CommandOutput())
-    if caller.current().check:
-        execute(root, "drill-copy", drill.plan)
+    drill = _Drill(saved, timeout, variables or {}, on_moment)
+    if current().check:
+        with changed(progress=lambda machine, line: None):
+            execute(root, "drill-copy", drill.plan, has_phases=False)
     # The copy belongs to no project, and its removal needs no consent.
     with (
-        caller.calling(caller.Caller()),
+        calling(Caller(output=current().output)),
         throwaway(root, lambda copy: drill.note(f"remove {copy}"), kind="drill") as cluster,
     ):
         drill.run(cluster.store)
@@ -148,10 +148,9 @@ class _Drill:
         timeout: float,
         variables: Mapping[str, Any],
         on_moment: Callable[[Moment], None],
-        output: CommandOutput,
     ) -> None:
         self._saved, self._backup, self._timeout = saved, saved.backup, timeout
-        self._variables, self._on_moment, self._output = variables, on_moment, output
+        self._variables, self._on_moment = variables, on_moment
         self._engine = _local_engine()
         self._start = time.monotonic()
         age = datetime.now(UTC) - datetime.fromisoformat(saved.backup.entry.time)
@@ -171,7 +170,7 @@ class _Drill:
         subnets = unused_subnets(self._engine, name, drill_cluster.old_networks(saved))
         request = replace(request, subnet=str(next(subnets)))
         names = successors(saved.declaration, apply(request, name))
-        copy = Rebuilding(execution, saved, names, self._output, self._variables)
+        copy = Rebuilding(execution, saved, names, self._variables)
         files, omitted = copied_settings.for_drill(saved)
         details = copy.details()
         details.insert(1, f"age of the data: {self._age // 3600} h {self._age // 60 % 60} min")
@@ -200,7 +199,7 @@ class _Drill:
     def run(self, store: ClusterStore) -> None:
         """Run the steps. Only a refusal of the plan is an error."""
         with suppress(_StepFailed):
-            execute(store.root, store.name, self.plan)
+            execute(store.root, store.name, self.plan, has_phases=False)
             seconds = sum(measurement.seconds for measurement in self._measurements)
             self._measurements.append(Measurement("the whole restore", seconds))
         if self.isolation:  # A privileged service can change its node's firewall.

@@ -5,7 +5,6 @@ import os
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -21,6 +20,7 @@ from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes.data.last_backup import LastBackup
 from provision.cluster.servers import ShownServers
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import changed, consenting, progress
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.steps.step import Reach, Step
@@ -31,7 +31,6 @@ from provision.data.saved_cluster import SavedCluster
 from provision.data.workloads import Workloads
 from provision.errors import MachineError
 from provision.notices import Notice
-from provision.report.command_output import CommandOutput
 from provision.terminal import clean
 
 _NOT_REQUESTED = "a copy starts the original's services only with --start-services"
@@ -54,13 +53,12 @@ class Rebuilding:
         execution: Execution,
         saved: SavedCluster,
         names: Mapping[str, str],
-        output: CommandOutput,
         variables: Mapping[str, Any],
         completed: Sequence[str] = (),
         *,
         with_services: bool = True,
     ) -> None:
-        self.execution, self.store, self.output = execution, execution.store, output
+        self.execution, self.store = execution, execution.store
         self.saved, self.backup, self.names = saved, saved.backup, names
         self.completed, self.variables = list(completed), variables
         self.workloads = Workloads(saved.backup, saved.declaration, names)
@@ -109,8 +107,8 @@ class Rebuilding:
         return had_services and self.obstacle not in ("", _NOT_REQUESTED)
 
     def record(self) -> None:
-        progress = {"backup": self.backup.entry.id, "completed": self.completed}
-        journal.REBUILD.write(self.store, progress)
+        state = {"backup": self.backup.entry.id, "completed": self.completed}
+        journal.REBUILD.write(self.store, state)
         place = str(self.backup.repository)
         LastBackup(self.backup.entry.time, place, self.backup.not_saved()).write(self.store)
 
@@ -153,13 +151,8 @@ class Rebuilding:
         return self.execution.operation(kind)
 
     def bootstrap(self, *parts: str) -> None:
-        bootstrap(
-            self.store.root,
-            self.store.name,
-            parts,
-            output=self.output,
-            variables=self.variables,
-        )
+        with consenting(yes=False):  # The answer was about the rebuild, not about a repair.
+            bootstrap(self.store.root, self.store.name, parts, variables=self.variables)
 
 
 class ReadBackup(Step[Rebuilding]):
@@ -172,7 +165,7 @@ class ReadBackup(Step[Rebuilding]):
 
     def run(self, rebuilding: Rebuilding, /) -> None:
         backup = rebuilding.backup
-        rebuilding.execution.progress("", "checking the backup")
+        progress("", "checking the backup")
         with Path(os.devnull).open("wb") as nowhere:
             for part in (*backup.parts("data"), *backup.parts("images")):
                 backup.fetch(part, nowhere)
@@ -198,14 +191,8 @@ class SetUp(Step[Rebuilding]):
         if self.files:
             rebuilding.record()
             rebuilding.saved.write(self.files, store.directory, rebuilding.names)
-        up(
-            store.root,
-            store.name,
-            self.request,
-            rebuilding.output,
-            consent=Consent(yes=True),
-            shown_servers=self.shown_servers,
-        )
+        with changed(consent=Consent(yes=True)):
+            up(store.root, store.name, self.request, self.shown_servers)
 
 
 class Restore(Step[Rebuilding]):
@@ -265,13 +252,13 @@ class Finish(Step[Rebuilding]):
         return "wait for the cluster"
 
     def run(self, rebuilding: Rebuilding, /) -> None:
-        store, progress = rebuilding.store, partial(rebuilding.execution.progress, "")
+        store = rebuilding.store
         rebuilding.bootstrap("consul", "swarm")
         for part, command in (("monitoring", "monitoring install"), ("registry", "image registry")):
             if store.secrets.with_name(f"{part}.yml").exists():
-                progress(Notice.warning(f"run `provision {command}` again for the new nodes"))
+                progress("", Notice.warning(f"run `provision {command}` again for the new nodes"))
         for line in (*rebuilding.warn_of_unsaved(), *rebuilding.warn_of_obstacle()):
-            progress(line)
+            progress("", line)
         if rebuilding.backup.entry.cluster != store.name:  # A copy gets backups of its own.
             LastBackup.forget(store)
         if not rebuilding.obstacle:

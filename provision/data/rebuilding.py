@@ -23,7 +23,6 @@ from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.servers import ShownServers
-from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.look import surviving_disks
 from provision.data import copied_settings
@@ -39,7 +38,6 @@ from provision.data.restic import Repository
 from provision.data.saved_cluster import SavedCluster, request_for, successors
 from provision.errors import UsageError
 from provision.notices import Notice
-from provision.report.command_output import CommandOutput
 
 START_TIMEOUT = 300.0
 """Seconds that the restored services may take to become healthy."""
@@ -54,8 +52,6 @@ def rebuild(
     servers: Sequence[DeclaredNode],
     driver: str | None,
     variables: Mapping[str, Any],
-    consent: Consent,
-    output: CommandOutput,
     timeout: float = START_TIMEOUT,
     start_services: bool = False,
 ) -> None:
@@ -83,7 +79,7 @@ def rebuild(
         backup = Backup.open(repository, execution.store, named or (begun or waiting).get("backup"))
         saved = SavedCluster(backup)
         if waiting.get("backup") == backup.entry.id:
-            execution.context = Rebuilding(execution, saved, waiting["names"], output, variables)
+            execution.context = Rebuilding(execution, saved, waiting["names"], variables)
             note = f"{backup.entry}, is restored already; no data changes"
             return [replace(awaiting, notes=[note])]
         completed = begun["completed"] if begun.get("backup") == backup.entry.id else []
@@ -108,7 +104,7 @@ def rebuild(
         with_services = not is_copy or start_services or journal.RESTORE.exists(store)
         names = successors(old, new)
         rebuilding = Rebuilding(
-            execution, saved, names, output, variables, completed, with_services=with_services
+            execution, saved, names, variables, completed, with_services=with_services
         )
         if "data" not in completed:
             _refuse_swarms(proposal, saved.backup)
@@ -140,14 +136,7 @@ def rebuild(
         question = f"Rebuild cluster '{name}' from this backup?"
         return with_approval(steps, question)
 
-    execute(
-        workspace,
-        name,
-        plan,
-        consent=consent,
-        progress=output.progress,
-        subscribers=[output],
-    )
+    execute(workspace, name, plan)
 
 
 def _has_swarm(execution: Execution, identity: str) -> bool:

@@ -31,7 +31,6 @@ lazy from provision.machines.store import ClusterStore
 lazy from provision.report.command_output import CommandOutput, command_output
 
 if TYPE_CHECKING:
-    from provision.cluster.commands.up.changes import UpPlan
     from provision.report.console import Screen
     from provision.report.record import CommandRecord
 
@@ -64,11 +63,7 @@ class Invocation:
         environment: decides Ansible's settings.
         is_strict: the value of --strict; None if the command has no such option.
         is_quiet: print no warnings.
-        prompt: asks a question, and raises an error unless the answer is yes.
-        show_plan: shows a cluster's plan before that question.
         screen: gets the phases in place of the terminal.
-        check: only show the steps of a change.
-        yes, delete_volumes: these options, for a command that does not define them itself.
     """
 
     named: str | None = None
@@ -82,12 +77,7 @@ class Invocation:
     environment: Environment = field(default_factory=Environment)
     is_strict: bool | None = None
     is_quiet: bool = False
-    prompt: Callable[[str], object] | None = None
-    show_plan: Callable[[str, UpPlan], None] | None = None
     screen: _NewScreen | None = None
-    check: bool = False
-    yes: bool = False
-    delete_volumes: bool = False
     _warnings: set[str] = field(default_factory=set, init=False)
     _notices: list[Notice] = field(default_factory=list)  # Copies share the list.
     _resources: ExitStack = field(default_factory=ExitStack)

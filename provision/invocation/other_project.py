@@ -5,10 +5,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from provision.cluster.executor import caller
 from provision.cluster.executor.other_project import OtherProject as OtherProject
 from provision.cluster.executor.other_project import (
-    Selection,
     guard,
     is_gone,
     is_meant,
@@ -22,6 +20,7 @@ from provision.machines.places import WORKSPACE
 from provision.machines.store import ClusterStore
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.connections.machine_lookup import ClusterMachine
+lazy from provision.cluster.steps.caller import Selection, current
 
 _SWITCHES = ("insecure_consul", "has_consul", "autolock", "drain_managers")
 """The remembered settings that can change without removing a node."""
@@ -96,7 +95,7 @@ def admit_machine(options: Selection, cluster: str) -> None:
     if own_workspace() not in (None, store.root):
         raise OtherProject(store, None, is_apart=True).refusal("add a machine to it")
     # All projects share the cluster of single machines.
-    if store.state_file.exists() and not caller.current().check:
+    if store.state_file.exists() and not current().check:
         project_folders.record(store, add=True)
 
 

@@ -9,7 +9,7 @@ import shutil
 import sys
 import tempfile
 import uuid
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -26,6 +26,7 @@ from provision.cluster.images import node_client
 from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.names import add_name, version_name
 from provision.cluster.images.source import ImageSource, local_engine
+from provision.cluster.steps.caller import current
 from provision.compose.build import Build
 from provision.errors import MachineError, ProvisionError, TaskFailed
 from provision.machines.places import cache_directory
@@ -50,21 +51,15 @@ _HINT = "correct the Dockerfile or its files, and deploy again; no service was c
 
 
 def build_images(
-    cluster: Cluster,
-    builds: Sequence[Build],
-    progress: Callable[[str], None],
-    *,
-    on_manager: bool = False,
-    check: bool = False,
+    cluster: Cluster, builds: Sequence[Build], *, on_manager: bool = False
 ) -> dict[str, ImageSource | None]:
     """Build images, and tag each with its version.
 
     Parameters:
         on_manager: build on a manager even if this machine can build.
-        check: build nothing on a manager.
 
     Returns:
-        The source per image name, or None for a build that ``check`` skipped.
+        The source per image name, or None for a build on a manager, which a dry run skips.
 
     Raises:
         TaskFailed: a build failed.
@@ -72,16 +67,16 @@ def build_images(
     if not builds:
         return {}
     node, manager = manager_of(cluster)
-    local = None if on_manager else _local_builder(manager, progress)
+    local = None if on_manager else _local_builder(manager)
     sources: dict[str, ImageSource | None] = {}
     for build in builds:
-        source = _build_locally(local, build, progress) if local else None
-        if source is None and check:
-            progress(f"{build.image} would be built on {node}")
+        source = _build_locally(local, build) if local else None
+        if source is None and current().check:
+            current().narrate(f"{build.image} would be built on {node}")
         elif source is None:
-            progress(f"building {build.image} on {node}")
+            current().narrate(f"building {build.image} on {node}")
             with _temporary_name(manager) as name:
-                _build_on_manager(cluster, node, manager, build, name, progress)
+                _build_on_manager(cluster, node, manager, build, name)
                 source = _tag_version(manager, node, build, name)
         sources[build.image] = source
     return sources
@@ -98,28 +93,30 @@ def _temporary_name(engine: Engine) -> Iterator[str]:
             engine.delete(f"/images/{name}", {"noprune": True})
 
 
-def _build_locally(
-    engine: Engine, build: Build, progress: Callable[[str], None]
-) -> ImageSource | None:
+def _build_locally(engine: Engine, build: Build) -> ImageSource | None:
     """Build on this machine. Return None if that takes BuildKit, and the client cannot use it."""
     is_declined = (
         os.environ.get("DOCKER_BUILDKIT") == "0" or build.network not in _BUILDKIT_NETWORKS
     )
     buildkit = (build.needs_buildkit or not is_declined) and _has_buildkit(os.environ)
     if build.needs_buildkit and not buildkit:
-        progress(f"{build.image} needs BuildKit; install buildx to build it on this machine")
+        current().narrate(
+            f"{build.image} needs BuildKit; install buildx to build it on this machine"
+        )
         return None
     builder = "" if buildkit else ", with the classic builder instead of buildx"
-    progress(f"building {build.image} on this machine{builder}")
+    current().narrate(f"building {build.image} on this machine{builder}")
     settings = _BUILDKIT if buildkit else {"DOCKER_BUILDKIT": "0"}
     with _temporary_name(engine) as name:
         try:
             _run_client(engine, build, name, os.environ | settings)
         except TaskFailed:
             if not buildkit and not is_declined and build.has_stages:
-                progress("the classic builder may have failed in a stage that BuildKit skips")
+                current().narrate(
+                    "the classic builder may have failed in a stage that BuildKit skips"
+                )
                 return None
-            if not (buildkit and _lacks_frontend(engine, build, progress)):
+            if not (buildkit and _lacks_frontend(engine, build)):
                 raise
             _run_client(engine, build, name, os.environ | {"DOCKER_BUILDKIT": "0"})
         return _tag_version(engine, "this machine", build, name)
@@ -132,21 +129,23 @@ def _has_buildkit(variables: Mapping[str, str]) -> bool:
     return b"--secret" in result.stdout
 
 
-def _local_builder(manager: Engine, progress: Callable[[str], None]) -> Engine | None:
+def _local_builder(manager: Engine) -> Engine | None:
     """Return this machine's Engine, or None if it cannot build images for the nodes."""
     if shutil.which("docker") is None:
-        progress("this machine has no docker command")
+        current().narrate("this machine has no docker command")
         return None
     try:
         engine = local_engine()
         architecture = engine.get("/version").get("Arch")
     except (ModuleFailed, ProvisionError) as error:
-        progress(f"cannot use this machine's Docker: {error.message}")
+        current().narrate(f"cannot use this machine's Docker: {error.message}")
         return None
     with engine_errors():
         if architecture == manager.get("/version").get("Arch"):
             return engine
-    progress(f"this machine's Docker builds for {architecture}, which the nodes do not run")
+    current().narrate(
+        f"this machine's Docker builds for {architecture}, which the nodes do not run"
+    )
     return None
 
 
@@ -164,28 +163,23 @@ def _tag_version(engine: Engine, location: str, build: Build, name: str) -> Imag
     return ImageSource({version: content}, int(image.get("Size") or 0), location, engine=engine)
 
 
-def _build_on_manager(
-    cluster: Cluster,
-    node: str,
-    engine: Engine,
-    build: Build,
-    name: str,
-    progress: Callable[[str], None],
-) -> None:
+def _build_on_manager(cluster: Cluster, node: str, engine: Engine, build: Build, name: str) -> None:
     """Build with a manager's BuildKit, through this machine's client or else the manager's own."""
     if build.network not in _BUILDKIT_NETWORKS and not build.needs_buildkit:
-        progress(f"using the classic builder, because BuildKit cannot join {build.network}")
+        current().narrate(
+            f"using the classic builder, because BuildKit cannot join {build.network}"
+        )
         _run_classic(engine, node, build, name)
         return
     try:
-        _run_buildkit(cluster, node, engine, build, name, progress)
+        _run_buildkit(cluster, node, engine, build, name)
     except TaskFailed:
-        if not _lacks_frontend(engine, build, progress):
+        if not _lacks_frontend(engine, build):
             raise
         _run_classic(engine, node, build, name)
 
 
-def _lacks_frontend(engine: Engine, build: Build, progress: Callable[[str], None]) -> bool:
+def _lacks_frontend(engine: Engine, build: Build) -> bool:
     """Return whether only BuildKit fails, because it cannot pull the image in `# syntax`."""
     line = _SYNTAX.search(build.dockerfile.read_text(encoding="utf-8-sig", errors="replace"))
     if line is None or build.needs_buildkit:
@@ -197,7 +191,7 @@ def _lacks_frontend(engine: Engine, build: Build, progress: Callable[[str], None
     fault = ask_registry(engine, line[1]).fault
     if fault is None:
         return False
-    progress(
+    current().narrate(
         Notice.warning(
             f"using the classic builder, because BuildKit needs {line[1]}: {fault.value}"
         )
@@ -205,14 +199,7 @@ def _lacks_frontend(engine: Engine, build: Build, progress: Callable[[str], None
     return True
 
 
-def _run_buildkit(
-    cluster: Cluster,
-    node: str,
-    engine: Engine,
-    build: Build,
-    name: str,
-    progress: Callable[[str], None],
-) -> None:
+def _run_buildkit(cluster: Cluster, node: str, engine: Engine, build: Build, name: str) -> None:
     if shutil.which("docker") and not engine.host.startswith("ssh://"):
         plugins = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker", "cli-plugins")
         with _without_logins():
@@ -226,7 +213,7 @@ def _run_buildkit(
                 _run_client(engine, build, name, variables)
                 return
     try:
-        node_client.ensure_buildkit(cluster, node, progress)
+        node_client.ensure_buildkit(cluster, node, current().narrate)
     except MachineError as error:
         reason = f"buildx cannot be installed: {error.message}"
         if build.needs_buildkit:
@@ -235,7 +222,7 @@ def _run_buildkit(
                 host=node,
                 hint="install Docker's buildx on this machine or on that node, and deploy again",
             ) from None
-        progress(Notice.warning(f"using the classic builder, because {reason}"))
+        current().narrate(Notice.warning(f"using the classic builder, because {reason}"))
         _run_classic(engine, node, build, name)
         return
     options, environment = client_arguments(build.args, _BUILDKIT, "")

@@ -12,13 +12,13 @@ from provision.cluster.commands.change import change_services
 from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.source import ImageSource
 from provision.cluster.model.changes import Effect, Kind, Verb
-from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.caller import current, progress
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep
 from provision.compose.stack import Stack
 from provision.docker_types import ServiceSpec, image_of
 from provision.errors import ProvisionError
-from provision.notices import notices_in, rewrite_line
+from provision.notices import notices_in
 from provision.stacks.executor import execute
 from provision.stacks.mounted_files import read_paths
 from provision.stacks.observe import observe, observe_builds
@@ -28,16 +28,13 @@ from provision.stacks.request import DeployOptions, StackRequest
 from provision.stacks.snapshot import StackSnapshot
 from provision.stacks.steps.images import RemoveImage
 
-Progress = Callable[[str], None]
-
 
 def deploy(
     cluster: Cluster,
     stack: Stack,
     options: DeployOptions,
-    progress: Progress,
     built: Mapping[str, ImageSource | None] | None = None,
-    warn: Progress | None = None,
+    warn: Callable[[str], None] | None = None,
 ) -> dict[str, Any]:
     """Deploy a stack, and return a result like that of the module docker_stack, with a diff.
 
@@ -56,9 +53,9 @@ def deploy(
             partial(observe, request=request),
             partial(deployment.plan_deployment, request=request),
             options,
-            lambda line: progress(rewrite_line(line, hide)),
             {tag: source for source in built.values() if source for tag in source.images},
             (lambda text: warn(hide(text))) if warn else None,
+            hide,
         )
     except ProvisionError as error:  # Docker's reasons and the logs of tasks can repeat values.
         error.message, error.hint = hide(error.message), error.hint and hide(error.hint)
@@ -73,7 +70,6 @@ def roll_back(
     name: str,
     number: int | None,
     options: DeployOptions,
-    progress: Progress,
     *,
     runs_jobs: bool = False,
 ) -> Release:
@@ -96,45 +92,30 @@ def roll_back(
         lambda nodes, swarm: observe(nodes, swarm, request(swarm)),
         lambda snapshot: rollback.plan_rollback(snapshot, request(snapshot), number),
         options,
-        progress,
     )
     return rollback.choose(plan.snapshot, number)
 
 
-def remove_stacks(
-    cluster: Cluster, names: Sequence[str], progress: Progress, consent: Consent
-) -> None:
+def remove_stacks(cluster: Cluster, names: Sequence[str]) -> None:
     """Remove stacks, after one question for all of them."""
     question = f"Remove {', '.join(names)}?"
-    steps = [
-        RemoveStack(name, progress, consent.delete_volumes, question=question) for name in names
-    ]
-    change_services(cluster, steps, consent=consent)
+    change_services(cluster, [RemoveStack(name, question=question) for name in names])
 
 
-def remove_stack(
-    cluster: Cluster,
-    name: str,
-    progress: Progress,
-    *,
-    check: bool = False,
-    delete_volumes: bool = False,
-) -> bool:
+def remove_stack(cluster: Cluster, name: str) -> bool:
     """Remove a stack, wait until its last task has stopped, and return whether it existed."""
-    options = DeployOptions(check, delete_volumes=delete_volumes)
+    options = DeployOptions(current().check, delete_volumes=current().consent.delete_volumes)
     request = StackRequest(Stack(name, [], [], [], [], []), options)
     look, planner = (
         partial(observe, request=request),
         partial(removal.plan_removal, request=request),
     )
-    return bool(execute(cluster, name, look, planner, request.options, progress).actions)
+    return bool(execute(cluster, name, look, planner, request.options).actions)
 
 
 @dataclass(frozen=True, slots=True)
 class RemoveStack(CheckableStep[Operation]):
     name: str
-    progress: Progress
-    delete_volumes: bool = False
 
     def describe(self) -> str:
         return f"remove stack {self.name}"
@@ -142,22 +123,15 @@ class RemoveStack(CheckableStep[Operation]):
     def effects(self) -> list[Effect]:
         return [Effect(Verb.DELETE, Kind.STACK, self.name)]
 
-    def run(self, operation: Operation, /, *, check: bool = False) -> None:
-        cluster = operation.cluster
-        if not remove_stack(
-            cluster,
-            self.name,
-            lambda line: self.progress("dry run: " * check + line),
-            check=check,
-            delete_volumes=self.delete_volumes,
-        ):
-            self.progress(f"stack {self.name} does not exist")
+    def run(self, operation: Operation, /) -> None:
+        if not remove_stack(operation.cluster, self.name):
+            progress("", f"stack {self.name} does not exist")
 
 
-def prune(cluster: Cluster, name: str, keep: int, progress: Progress, *, check: bool) -> int:
+def prune(cluster: Cluster, name: str, keep: int) -> int:
     """Forget all but some releases, remove the stack's unneeded builds, and return their number."""
     planner = partial(removal.plan_pruning, keep=keep)
-    plan = execute(cluster, name, observe_builds, planner, DeployOptions(check), progress)
+    plan = execute(cluster, name, observe_builds, planner, DeployOptions(current().check))
     return sum(isinstance(step, RemoveImage) for step in plan.steps)
 
 

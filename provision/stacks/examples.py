@@ -15,10 +15,11 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.pack import Settings, Tree, pack
-from provision.cluster.images.push import LineProgress, nodes_without, push
+from provision.cluster.images.push import nodes_without, push
 from provision.cluster.images.source import archive_source
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import FILE
+from provision.cluster.steps.caller import current, progress
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep, Step
 from provision.compose.stack import Stack
@@ -105,13 +106,12 @@ class LoadImage(Step[Operation]):
     """Build an example's image."""
 
     example: Example
-    progress: LineProgress
 
     def describe(self) -> str:
         return f"build {self.example.image}, and load it on the nodes"
 
     def run(self, operation: Operation, /) -> None:
-        load_image(operation.cluster, self.example, self.progress)
+        load_image(operation.cluster, self.example)
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,27 +121,23 @@ class Deploy(CheckableStep[Operation]):
     name: str
     image: str
     options: DeployOptions
-    progress: LineProgress
 
     def describe(self) -> str:
         return f"deploy stack {self.name}"
 
-    def run(self, operation: Operation, /, *, check: bool = False) -> None:
-        cluster = operation.cluster
+    def run(self, operation: Operation, /) -> None:
+        cluster, check = operation.cluster, current().check
         is_ours = self.image == EXAMPLES[self.name].image
         is_unbuilt = check and is_ours and nodes_without(cluster, self.image)
         commands.deploy(
             cluster,
             _stack(cluster, self.name, self.image, check=check),
             replace(self.options, check=check),
-            lambda line: self.progress("", "dry run: " * check + line),
             built={self.image: None} if is_unbuilt else {},
         )
 
 
-def plan(
-    cluster: Cluster, name: str, options: DeployOptions, progress: LineProgress
-) -> list[Step[Operation]]:
+def plan(cluster: Cluster, name: str, options: DeployOptions) -> list[Step[Operation]]:
     """Plan a deployment. Invalid variables and a missing swarm are refused before the build."""
     example = EXAMPLES[name]
     if name == "traefik":
@@ -153,9 +149,9 @@ def plan(
         running = _running(cluster, name)
         _refuse_other_mode(running, spec)
         image = _traefik_image(cluster, running)
-    deploy = Deploy(name, image, options, progress)
+    deploy = Deploy(name, image, options)
     is_missing = image == example.image and nodes_without(cluster, example.image)
-    return [LoadImage(example, progress), deploy] if is_missing else [deploy]
+    return [LoadImage(example), deploy] if is_missing else [deploy]
 
 
 def _refuse_other_mode(running: ServiceSpec | None, spec: ServiceSpec) -> None:
@@ -277,7 +273,7 @@ def require(
             )
 
 
-def load_image(cluster: Cluster, example: Example, progress: LineProgress) -> None:
+def load_image(cluster: Cluster, example: Example) -> None:
     """Build an example's image and load it on the nodes, unless all of them have it.
 
     Raises:
@@ -292,7 +288,7 @@ def load_image(cluster: Cluster, example: Example, progress: LineProgress) -> No
         tree = Tree()
         example.add_files(tree, folder, cluster)
         pack(example.image, tree, example.settings, archive)
-        for result in push(cluster, archive_source(archive), list(cluster.endpoints), progress):
+        for result in push(cluster, archive_source(archive), list(cluster.endpoints)):
             if result.error is not None:
                 raise result.error
 

@@ -6,14 +6,14 @@ from dataclasses import replace
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
-from provision.cluster.executor import caller
 from provision.cluster.executor.execution import guard_project
 from provision.cluster.executor.lock import stack_locked
 from provision.cluster.executor.other_project import OtherProject, warn_of
 from provision.cluster.images.source import ImageSource
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import convert_no_answer
 from provision.errors import TaskFailed
-from provision.notices import Notice
+from provision.notices import Notice, rewrite_line
 from provision.stacks import observe
 from provision.stacks.nodes import Nodes
 from provision.stacks.planning.plan import StackPlan
@@ -30,22 +30,27 @@ def execute(
     look: Callable[[Nodes, StackSnapshot], StackSnapshot],
     planner: Callable[[StackSnapshot], StackPlan],
     options: DeployOptions,
-    progress: Callable[[str], None],
     builds: Mapping[str, ImageSource] | None = None,
     warn: Callable[[str], None] | None = None,
+    hide: Callable[[str], str] = str,
 ) -> StackPlan:
     """Run a command's plan, or print it in a dry run, and return it.
 
     Parameters:
         look: adds what the command needs from the nodes to a snapshot of the swarm.
-        progress: called with a line for each note and step, and for the tasks' progress.
-        warn: gets the warnings about images in place of ``progress``.
+        warn: gets the warnings about images in place of the caller.
+        hide: removes secrets from the lines about notes, steps and tasks.
 
     Raises:
         DataError, UsageError: the command is refused. Nothing was changed.
         TaskFailed: Docker refuses a change, or the tasks do not run.
     """
-    is_dry_run = options.check or caller.current().check
+    caller = current()
+    is_dry_run = options.check or caller.check
+
+    def progress(line: str) -> None:
+        caller.narrate(rewrite_line(line, hide))
+
     lock = (
         nullcontext((cluster, manager_of(cluster)[1]))
         if is_dry_run
@@ -56,14 +61,14 @@ def execute(
         progress(clean(line.rstrip()))
 
     with (
-        lock as (current, manager),
+        lock as (locked, manager),
         manager.keep_alive(),
         SessionPool() as sessions,
         engine_errors(),
         convert_no_answer(),
     ):
         nodes = Nodes(
-            current, manager, sessions, stack, show, builds or {}, options.with_registry_auth
+            locked, manager, sessions, stack, show, builds or {}, options.with_registry_auth
         )
         snapshot = look(nodes, observe.observe_swarm(nodes))
         while (plan := planner(snapshot)).questions:
@@ -92,7 +97,7 @@ def _guard(cluster: Cluster, plan: StackPlan) -> None:
     An application is often deployed from another repository than that of its cluster.
     """
     effects = [effect for step in plan.steps for effect in step.effects()]
-    selection, other = caller.current().selection, OtherProject.of(cluster.store)
+    selection, other = current().selection, OtherProject.of(cluster.store)
     is_removal = any(effect.destroys for effect in effects)
     if plan.ends_stack:
         guard_project(cluster.store, effects)

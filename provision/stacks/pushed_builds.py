@@ -21,6 +21,7 @@ from provision.cluster.connections.engines import engine_errors, engine_of, mana
 from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.names import add_name, push_mark, version_name
 from provision.cluster.placement.rules import allowed
+from provision.cluster.steps.caller import current
 from provision.docker_types import ServiceSpec, image_of
 from provision.errors import ProvisionError
 from provision.notices import Notice
@@ -34,7 +35,7 @@ _REGISTRY_TIMEOUT = 5.0
 
 
 def record_push(
-    cluster: Cluster, images: Mapping[str, str], nodes: Sequence[str], *, check: bool = False
+    cluster: Cluster, images: Mapping[str, str], nodes: Sequence[str]
 ) -> dict[str, list[str]]:
     """Mark the pushed builds that services do not run yet, and return these services by image.
 
@@ -56,7 +57,7 @@ def record_push(
         if not services:
             continue
         behind[name] = sorted(services)
-        for node, engine in () if check else engines.items():
+        for node, engine in () if current().check else engines.items():
             with engine_errors(node):
                 add_name(engine, name, push_mark(name))
     return behind

@@ -18,6 +18,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap.command import bootstrap
 from provision.cluster.connections import login_choice
 from provision.cluster.rehearsal import controller, real_servers
+from provision.cluster.steps.caller import Caller, calling
 from provision.commands.play_request import PlayRequest
 from provision.commands.up import up
 from provision.commands.variables import cluster_extra_vars
@@ -198,11 +199,10 @@ def create_cluster(trial: Trial) -> Cluster:
     options, invocation = trial.options.up, trial.invocation
     cluster = up(options, invocation).cluster
     if cluster.nodes and not options.no_install:
-        with invocation.open_output() as output:
+        with calling(Caller(open_output=invocation.open_output)):
             bootstrap(
                 invocation.workspace,
                 invocation.cluster,
-                output=output,
                 project=invocation.project({}),
                 variables=cluster_extra_vars(options.extra_vars),
             )

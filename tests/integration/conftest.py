@@ -101,7 +101,7 @@ def print_progress(machine: str, line: str) -> None:
 
 def image_with_docker(release: str = "bookworm") -> str:
     """Return the node image in which Docker and Consul are installed but not running."""
-    return bake(release, SOFTWARE, progress=print_progress).image
+    return bake(release, SOFTWARE).image
 
 
 START_DOCKER = """

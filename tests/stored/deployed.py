@@ -109,7 +109,7 @@ def record(program: Path, folder: Path) -> dict[str, Objects]:
         return subprocess.run(command, cwd=folder, env=environment, check=check).returncode
 
     state.mkdir(mode=0o700)
-    image, stacks = bake("bookworm", DEBIAN, progress=print).image, {}
+    image, stacks = bake("bookworm", DEBIAN).image, {}
     try:
         run("up", "--driver", "docker", "--nodes", "1", "--image", image, "-e", json.dumps(DEBIAN))
         run("bootstrap")

@@ -14,6 +14,7 @@ from provision.machines.releases import as_codename, is_ubuntu
 lazy from provision.cluster.commands.bake import bake as build_image
 lazy from provision.cluster.commands.bake import remove_abandoned
 lazy from provision.cluster.project.project_roles import copies_in
+lazy from provision.cluster.steps.caller import showing
 lazy from provision.errors import UsageError
 lazy from provision.machines.baked_image import node_images, remove
 lazy from provision.machines.docker.engine import Engine
@@ -87,14 +88,9 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
     `provision up` also builds it if it is missing. The image contains nothing that belongs to a
     single node: no keys, certificates, machine ID, or logs.
     """
-    with settings(ctx).open_output() as output:
+    with showing(settings(ctx).open_output):
         baked = build_image(
-            release,
-            parse_extra_vars(extra_vars),
-            progress=output.progress,
-            subscribers=[output],
-            force=force,
-            roles=copies_in([Path.cwd()]),
+            release, parse_extra_vars(extra_vars), force=force, roles=copies_in([Path.cwd()])
         )
     click.echo(f"{baked.image}: {'built' if baked.is_new else 'exists (--force builds it again)'}")
     steps([("provision up", "create nodes from it")])

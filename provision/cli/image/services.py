@@ -9,7 +9,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.operation import gated, gated_with_own_check, open_cluster
-from provision.cli.output import progress, steps
+from provision.cli.output import steps
 from provision.cli.shape_options import pairs
 from provision.errors import UsageError
 from provision.notices import Notice
@@ -43,9 +43,7 @@ lazy from provision.stacks.pushed_builds import record_push
     is_flag=True,
     help="Push to the cluster's registry instead. See `provision image registry`.",
 )
-@common_options
 @click.argument("images", nargs=-1, required=True, metavar="IMAGE...")
-@click.pass_context
 @gated_with_own_check
 def push(
     ctx: click.Context,
@@ -84,7 +82,7 @@ def push(
             registry = registry_of(cluster)
             contents = {registry.name(name): content for name, content in contents.items()}
         nodes = [result.node for result in results if result.error is None]
-        for name, services in record_push(cluster, contents, nodes, check=check).items():
+        for name, services in record_push(cluster, contents, nodes).items():
             how = "with `--resolve-image always`" if to_registry else "again"
             note = Notice.note(
                 f"the earlier build of {name} stays in use by {', '.join(services)}; deploy "
@@ -94,13 +92,7 @@ def push(
             click.echo(clean(note), err=True)
 
     push_images(
-        open_cluster(ctx),
-        images,
-        progress,
-        report,
-        pattern=pattern,
-        to_registry=to_registry,
-        force=force,
+        open_cluster(ctx), images, report, pattern=pattern, to_registry=to_registry, force=force
     )
     return exit_code
 
@@ -251,8 +243,6 @@ def _two_paths(text: str, option: str) -> tuple[str, str]:
     metavar="PORT",
     help="Port of the registry. [default: 5000]",
 )
-@common_options
-@click.pass_context
 @gated
 def registry(
     ctx: click.Context,
@@ -267,17 +257,9 @@ def registry(
     The registry uses TLS, and only the cluster's nodes have access to it.
     """
     cluster = settings(ctx).cluster
-    with settings(ctx).open_output() as output:
-        service = registries.run(
-            settings(ctx).workspace,
-            cluster,
-            output.progress,
-            [output],
-            node=node,
-            host=host,
-            port=port,
-            image=image,
-        )
+    service = registries.run(
+        settings(ctx).workspace, cluster, node=node, host=host, port=port, image=image
+    )
     click.echo(f"the registry of cluster {cluster} is {service.address}, on {service.node}")
     steps(
         [

@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from provision.cli.context import common_options, settings
+from provision.cli.context import settings
 from provision.cli.operation import gated
 from provision.cli.output import steps
 from provision.cli.shape_options import CPUS, DISK, IMAGE_HELP, MEMORY
@@ -15,6 +15,7 @@ lazy from provision.cluster.commands.machine.create import MachineOptions
 lazy from provision.cluster.commands.machine.create import create as create_machine
 lazy from provision.cluster.commands.machine.engine_options import engine_variables
 lazy from provision.cluster.connections.machine_lookup import OWN_CLUSTER
+lazy from provision.cluster.steps.caller import showing
 lazy from provision.invocation.other_project import admit_machine
 lazy from provision.machines.driver import SERVER_DRIVER, adopts_servers
 
@@ -127,8 +128,6 @@ def _unsupported_options[F: Callable[..., Any]](function: F) -> F:
               help="Additional name for the TLS certificate.")  # fmt: skip
 @_unsupported_options
 @click.argument("name")
-@common_options
-@click.pass_context
 @gated
 def create(ctx: click.Context, /, **options: Any) -> None:
     """Create a machine with Docker, or adopt a server.
@@ -141,16 +140,10 @@ def create(ctx: click.Context, /, **options: Any) -> None:
     common = settings(ctx)
     cluster = common.named or OWN_CLUSTER
     admit_machine(common, cluster)
-    with settings(ctx).open_output() as output:
+    with showing() as output:
         # Other commands use the cluster of single machines only if it is named.
         output.with_cluster = Invocation(named=cluster).with_cluster
-        machine = create_machine(
-            settings(ctx).workspace,
-            cluster,
-            _machine_options(options),
-            progress=output.progress,
-            subscribers=[output],
-        )
+        machine = create_machine(settings(ctx).workspace, cluster, _machine_options(options))
     name = machine.name
     steps(
         [

@@ -28,11 +28,11 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands.down import down
 from provision.cluster.connections.each_machine import wait_for_interrupted_machines
 from provision.cluster.credentials import docker_tls
-from provision.cluster.executor.caller import Caller, calling
 from provision.cluster.model.declaration import MIN_MEMORY
 from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.nodes.creation import create_missing, prepare
 from provision.cluster.project.project_roles import copies_for
+from provision.cluster.steps.caller import Caller, calling, current, progress
 from provision.cluster.steps.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.survey import versions
 from provision.cluster.survey.software import SURVEY_SCRIPT, Software
@@ -41,14 +41,13 @@ from provision.machines import baked_image
 from provision.machines.docker.boot import execute
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
-from provision.machines.driver import MachineSpec, Progress
+from provision.machines.driver import MachineSpec
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.releases import DEFAULT_RELEASE, is_codename
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
 from provision.resources import resource
-from provision.runner.events import Subscriber
 from provision.threads import ThreadPool
 
 SOFTWARE_VARIABLES = (
@@ -101,12 +100,7 @@ class Baked:
 
 
 def with_baked_images(
-    cluster: Cluster,
-    specs: Sequence[MachineSpec],
-    variables: Mapping[str, Any],
-    *,
-    progress: Progress,
-    subscribers: Sequence[Subscriber] = (),
+    cluster: Cluster, specs: Sequence[MachineSpec], variables: Mapping[str, Any]
 ) -> list[MachineSpec]:
     """Select a baked image for each new container node, and bake missing images.
 
@@ -150,8 +144,6 @@ def with_baked_images(
                     release,
                     software,
                     options=options,
-                    progress=progress,
-                    subscribers=subscribers,
                     record=record,
                     roles=roles,
                     show_fallbacks=False,
@@ -200,8 +192,6 @@ def bake(
     variables: Mapping[str, Any],
     *,
     options: Mapping[str, str] | None = None,
-    progress: Progress,
-    subscribers: Sequence[Subscriber] = (),
     force: bool = False,
     record: versions.Record | None = None,
     roles: Mapping[str, Path] | None = None,
@@ -229,7 +219,9 @@ def bake(
     options, roles = options or {}, roles or {}
     engine = Engine(options)
     software = software_variables(variables)
-    base = NodeImages(engine, options.get("image-source", "auto")).ensure(release, progress)
+    base = NodeImages(engine, options.get("image-source", "auto")).ensure(
+        release, current().progress
+    )
     prefix = f"{baked_image.BAKED_REPOSITORY}:{release}-"
     if record:
         # The cluster was probably created from one of these images.
@@ -242,7 +234,7 @@ def bake(
         software |= versions.role_variables(record)
     tag = _fingerprint(base, software, roles)
     image = prefix + tag
-    if not force and (cached := _cached(engine, image, progress)):
+    if not force and (cached := _cached(engine, image)):
         return Baked(cached, is_new=False)
     workspace = cache_directory() / "bake"
     workspace.mkdir(exist_ok=True)
@@ -250,7 +242,7 @@ def bake(
     with file_lock(
         lock, lambda pid: progress("", f"waiting for process {pid}, which bakes {image}")
     ):
-        if not force and (cached := _cached(engine, image, progress)):  # created in the meantime
+        if not force and (cached := _cached(engine, image)):  # created in the meantime
             return Baked(cached, is_new=False)
         remove_abandoned(workspace)
         progress("", "installing Docker and Consul once, on a temporary node")
@@ -260,7 +252,7 @@ def bake(
         try:
             with cluster.store.lock():
                 reporting = {versions.REPORTS_FALLBACKS: not show_fallbacks}
-                _install(cluster, software | reporting, roles, progress, subscribers)
+                _install(cluster, software | reporting, roles)
                 container = cluster.nodes[0].name
                 contents = execute(engine, container, ["sh", "-c", SURVEY_SCRIPT])
                 if Software.parse(contents).fallbacks:
@@ -281,10 +273,10 @@ def remove_abandoned(workspace: Path | None = None) -> None:
     for name in ClusterStore.names(workspace):
         # The node belongs to no project. If it is in use, the next run tries again.
         with calling(Caller()), suppress(ProvisionError):
-            down(workspace, name, progress=lambda machine, line: None)
+            down(workspace, name)
 
 
-def _cached(engine: Engine, image: str, progress: Progress) -> str | None:
+def _cached(engine: Engine, image: str) -> str | None:
     """Return the name of an image, or of its fallback if the downloads still fail, or None."""
     if baked_image.use(engine, image):
         return image
@@ -358,19 +350,15 @@ def _temporary_cluster(
     )
 
 
-def _install(
-    cluster: Cluster,
-    variables: Mapping[str, Any],
-    roles: Mapping[str, Path],
-    progress: Progress,
-    subscribers: Sequence[Subscriber],
-) -> None:
+def _install(cluster: Cluster, variables: Mapping[str, Any], roles: Mapping[str, Path]) -> None:
     specs = cluster.declaration.specs()
-    prepare(cluster, specs, progress)
-    create_missing(cluster, specs, progress)
+    prepare(cluster, specs)
+    create_missing(cluster, specs)
     docker_tls.ensure(cluster)
     variables = {**variables, "docker_start": False}
-    run_playbooks(cluster, ["install"], subscribers=subscribers, variables=variables, roles=roles)
+    run_playbooks(
+        cluster, ["install"], subscribers=current().subscribers, variables=variables, roles=roles
+    )
 
 
 def _fingerprint(base: str, variables: Mapping[str, Any], roles: Mapping[str, Path]) -> str:

@@ -1,8 +1,6 @@
 """What the commands for a running cluster share on their way to the executor."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 from provision.cluster.cluster import Cluster
@@ -11,32 +9,21 @@ from provision.cluster.executor.execution import (
     Execution,
     execute,
     execute_as_guest,
-    guest_operation,
 )
 from provision.cluster.node_variables import require_readable
-from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
-from provision.report.command_output import CommandOutput
-
-
-@dataclass(frozen=True, slots=True)
-class Target:
-    """The cluster that a command changes, and where the command shows its progress."""
-
-    workspace: Path
-    name: str
-    output: CommandOutput
+from provision.machines.store import ClusterStore
+from provision.transport.pool import SessionPool
 
 
 def change_cluster[OperationType: Operation](
-    target: Target,
+    store: ClusterStore,
     kind: type[OperationType],
     steps: Callable[[Any], Sequence[Step[Any]]],
     *,
     complete: bool = True,
     context: Callable[[OperationType], object] = lambda operation: operation,
-    consent: Consent | None = None,
 ) -> Any:
     """Change the nodes of a cluster, and return the result of the last step.
 
@@ -45,7 +32,6 @@ def change_cluster[OperationType: Operation](
         steps: observes and plans. It may be called repeatedly.
         complete: refuse a cluster if some of its machines do not exist.
         context: returns what ``steps`` and its result work on.
-        consent: the same as for ``execute``.
     """
 
     def checked_steps(execution: Execution) -> Sequence[Step[Operation]]:
@@ -55,20 +41,11 @@ def change_cluster[OperationType: Operation](
         execution.context = context(operation)
         return steps(execution.context)
 
-    return execute(
-        target.workspace,
-        target.name,
-        checked_steps,
-        consent=consent,
-        progress=target.output.progress,
-        subscribers=[target.output],
-        prepare=consul_tls.ensure,  # The steps' playbooks copy the certificates to the servers.
-    )
+    # The steps' playbooks copy the certificates to the servers.
+    return execute(store.root, store.name, checked_steps, prepare=consul_tls.ensure)
 
 
-def change_services(
-    cluster: Cluster, steps: Sequence[Step[Operation]], *, consent: Consent | None = None
-) -> Any:
+def change_services(cluster: Cluster, steps: Sequence[Step[Operation]]) -> Any:
     """Run steps that change only services and images, and that lock their stacks themselves."""
-    with guest_operation(cluster) as operation:
-        return execute_as_guest(operation, steps, consent=consent)
+    with SessionPool() as sessions:
+        return execute_as_guest(Operation(cluster, sessions), steps)

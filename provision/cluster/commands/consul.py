@@ -2,27 +2,27 @@
 
 from pathlib import Path
 
-from provision.cluster.commands.change import Target, change_cluster
+from provision.cluster.commands.change import change_cluster
 from provision.cluster.consul import plans
 from provision.cluster.consul.backup import observe_restore
 from provision.cluster.consul.rotate import observe as observe_rotation
 from provision.cluster.consul.rotate import report_other_tokens
 from provision.cluster.consul.upgrade import observe as observe_installation
-from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import ConsulOperation, Operation
 from provision.cluster.steps.step import Step, with_approval
 from provision.inventory.vault import Vault
+from provision.machines.store import ClusterStore
 
 
-def restore(target: Target, file: Path, consent: Consent, vault: Vault | None = None) -> None:
+def restore(store: ClusterStore, file: Path, vault: Vault | None = None) -> None:
     """Replace Consul's state with a snapshot, which ``vault`` decrypts if necessary."""
 
     def steps(operation: ConsulOperation) -> list[Step[Operation]]:
-        question = f"Replace the whole Consul state of cluster '{target.name}' with this?"
+        question = f"Replace the whole Consul state of cluster '{store.name}' with this?"
         restorable = observe_restore(operation, file, vault)
         return with_approval(plans.restore(restorable), question)
 
-    change_cluster(target, ConsulOperation, steps, consent=consent)
+    change_cluster(store, ConsulOperation, steps)
 
 
 def restore_in_rebuild(operation: ConsulOperation, file: Path) -> None:
@@ -31,13 +31,13 @@ def restore_in_rebuild(operation: ConsulOperation, file: Path) -> None:
         step.run(operation)
 
 
-def rotate(target: Target, secret: str, *, authority: bool = False) -> None:
+def rotate(store: ClusterStore, secret: str, *, authority: bool = False) -> None:
     """Replace ``gossip``, ``tokens`` or ``certs``, and with ``authority`` also their issuer."""
 
     def steps(operation: ConsulOperation) -> list[Step[Operation]]:
         return plans.rotation(observe_rotation(operation, secret), secret, authority=authority)
 
-    change_cluster(target, ConsulOperation, steps)
+    change_cluster(store, ConsulOperation, steps)
 
 
 def rotate_every_secret(operation: ConsulOperation) -> None:
@@ -55,7 +55,7 @@ def rotate_every_secret(operation: ConsulOperation) -> None:
 
 
 def upgrade(
-    target: Target, *, version: str | None, mirror: str | None, file: Path | None
+    store: ClusterStore, *, version: str | None, mirror: str | None, file: Path | None
 ) -> dict[str, str]:
     """Install a release or a file on one node at a time, and return each node's version."""
     variables: dict[str, object] = {"consul_source": "file" if file else "release"}
@@ -69,5 +69,5 @@ def upgrade(
     def steps(operation: ConsulOperation) -> list[Step[Operation]]:
         return plans.upgrade(observe_installation(operation, variables), variables)
 
-    versions: dict[str, str] = change_cluster(target, ConsulOperation, steps)
+    versions: dict[str, str] = change_cluster(store, ConsulOperation, steps)
     return versions

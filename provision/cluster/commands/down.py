@@ -22,6 +22,7 @@ from provision.cluster.nodes.data import saved_volumes
 from provision.cluster.nodes.former_servers import Departure
 from provision.cluster.nodes.machine_steps import Destroy, RemoveCluster
 from provision.cluster.project.project_links import unlinked
+from provision.cluster.steps.caller import current, progress
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Reach, Step
@@ -33,7 +34,7 @@ from provision.cluster.swarm import autolock
 from provision.errors import DataError, MachineError, ProvisionError, UsageError
 from provision.machines import discovery
 from provision.machines.composite import machine_driver
-from provision.machines.driver import DiskReadingDriver, Machine, Progress
+from provision.machines.driver import DiskReadingDriver, Machine
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
 from provision.transport.pool import SessionPool
@@ -44,7 +45,6 @@ def down(
     name: str,
     *,
     accept: Callable[[str], object] | None = None,
-    progress: Progress,
     show: Callable[[Effect], object] = lambda effect: None,
     forget: bool = False,
 ) -> list[str]:
@@ -75,7 +75,7 @@ def down(
         store, end = execution.store, Effect(Verb.DELETE, Kind.CLUSTER, name)
         if store.imported.exists():
             question = f"Forget the imported cluster '{name}'?"
-            return [ForgetCluster(store, progress, question=question)]
+            return [ForgetCluster(store, question=question)]
         if store.read() is None:
             execution.cluster = _reconstruct_cluster(store, has_directory)
         cluster, sessions = execution.cluster, execution.sessions
@@ -87,11 +87,11 @@ def down(
             _refuse_orphans(cluster, created)
             question = f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are."
             losses = [*_unlock_key(store), end]
-            return [ForgetCluster(store, progress, expected=losses, question=question)]
+            return [ForgetCluster(store, expected=losses, question=question)]
         servers = [machine.name for machine in machines if machine.is_server]
-        _read_inventories(cluster, progress)
+        _read_inventories(cluster)
         cluster = execution.cluster = cluster.as_machines()
-        is_shown = bool(servers) or accept is not None or execution.check
+        is_shown = bool(servers) or accept is not None or current().check
         survey = _look(cluster, sessions, machines, is_shown=is_shown)
         adopted = [server for server in servers if server in cluster.endpoints]
         _refuse_lasting_access(store, [server for server in adopted if server in survey.silent])
@@ -120,7 +120,7 @@ def down(
         ]
 
     with unlinked(store):
-        execute(workspace, name, steps, consent=consent, progress=progress, ends_restore=True)
+        execute(workspace, name, steps, consent=consent, has_phases=False, ends_restore=True)
     for machine in machines:
         if not machine.is_server and not forget:
             progress(machine.name, "removed")
@@ -140,8 +140,7 @@ class Dissolve(Step[Operation]):
         return f"remove cluster {self.name}"
 
     def run(self, operation: Operation, /) -> None:
-        progress = operation.machine_progress
-        left = self.departure.carry_out(operation.cluster, operation.sessions, progress)
+        left = self.departure.carry_out(operation.cluster, operation.sessions)
         for name in self.departure.servers:
             line = "left the cluster; its software stays installed"
             progress(name, line if name in left else "not part of the cluster any more")
@@ -153,7 +152,6 @@ class ForgetCluster(Step[None]):
     """Remove the directory and the Docker contexts of a cluster."""
 
     store: ClusterStore
-    progress: Progress
 
     reach = Reach.WORKSPACE
 
@@ -168,11 +166,11 @@ class ForgetCluster(Step[None]):
                 remove_context(ClusterMachine(cluster, machine))
         if store.imported.exists():
             line = "the machines still exist, because another workspace manages the cluster"
-            self.progress("", line)
+            progress("", line)
         store.remove()
 
 
-def _read_inventories(cluster: Cluster, progress: Progress) -> None:
+def _read_inventories(cluster: Cluster) -> None:
     """Continue without the user's inventories if they are unreadable, and `down` can do without."""
     try:
         require_readable(cluster)

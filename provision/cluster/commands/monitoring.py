@@ -8,7 +8,7 @@ from pathlib import Path
 from provision.access.swarm import answering_manager
 from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.change import Target, change_cluster
+from provision.cluster.commands.change import change_cluster
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes.data import last_backup
 from provision.cluster.steps.operation import Operation
@@ -54,7 +54,7 @@ class MonitoringStatus:
         return all(error == "" for error in errors) and not is_firing
 
 
-def install_prometheus(target: Target, node: str | None) -> Node:
+def install_prometheus(store: ClusterStore, node: str | None) -> Node:
     """Install exporters on all nodes and Prometheus on one of them, and return that one.
 
     The choice is saved, so that `up` and `bootstrap` keep it. Run the command again to add new
@@ -64,7 +64,7 @@ def install_prometheus(target: Target, node: str | None) -> Node:
         node: the name or number of the node for Prometheus. The default is the current one, or the
             first manager.
     """
-    host: Node = change_cluster(target, Operation, lambda operation: plan(observe(operation, node)))
+    host: Node = change_cluster(store, Operation, lambda operation: plan(observe(operation, node)))
     return host
 
 

@@ -11,8 +11,7 @@ from typing import Protocol
 
 from provision.access.view import Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands.change import Target, change_cluster
-from provision.cluster.executor import caller
+from provision.cluster.commands.change import change_cluster
 from provision.cluster.executor.lock import awaiting_children
 from provision.cluster.model.changes import Effect
 from provision.cluster.nodes import upgrade_plan
@@ -27,11 +26,12 @@ from provision.cluster.nodes.planning import (
 )
 from provision.cluster.nodes.upgrade import observe as observe_systems
 from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook
-from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.swarm.plans import before_upgrade
 from provision.cluster.swarm.upgrade import locked_by_restart
+from provision.machines.store import ClusterStore
 from provision.notices import Notice
 
 
@@ -44,7 +44,7 @@ class Evacuation(Protocol):
 
 
 def set_availability(
-    target: Target,
+    store: ClusterStore,
     node: str,
     availability: str,
     wait: float | None = None,
@@ -64,42 +64,43 @@ def set_availability(
         planned = plan_availability(snapshot, found.name, availability, wait, _effects(moves))
         return _after_moves(moves, planned) if evacuation else planned
 
-    change_cluster(target, Operation, steps)
+    change_cluster(store, Operation, steps)
 
 
-def label(target: Target, node: str, labels: Mapping[str, str], removed: Sequence[str]) -> None:
+def label(
+    store: ClusterStore, node: str, labels: Mapping[str, str], removed: Sequence[str]
+) -> None:
     """Set and remove swarm labels of a node."""
 
     def steps(operation: Operation, name: str) -> NodesPlan:
         return plan_labels(observe_member(operation, name), name, labels, removed)
 
-    _change(target, node, steps)
+    _change(store, node, steps)
 
 
-def promote(target: Target, node: str) -> None:
+def promote(store: ClusterStore, node: str) -> None:
     """Make a node a swarm manager and Consul server."""
 
     def steps(operation: Operation, name: str) -> NodesPlan:
         request = MembershipRequest(promoted=[name])
         return plan_membership(observe_membership(operation, request), request)
 
-    _change(target, node, steps)
+    _change(store, node, steps)
 
 
-def demote(target: Target, node: str, *, force: bool) -> None:
+def demote(store: ClusterStore, node: str, *, force: bool) -> None:
     """Make a node a swarm worker and Consul client, with ``force`` at the cost of tolerance."""
 
     def steps(operation: Operation, name: str) -> NodesPlan:
         request = MembershipRequest(demoted=[name], force_cost=force)
         return plan_membership(observe_membership(operation, request), request)
 
-    _change(target, node, steps)
+    _change(store, node, steps)
 
 
 def remove(
-    target: Target,
+    store: ClusterStore,
     node: str,
-    consent: Consent,
     *,
     force: bool,
     wait: float,
@@ -128,7 +129,7 @@ def remove(
         planned = with_approval(plan_membership(snapshot, request), question)
         return _after_moves(moves, planned) if evacuation else planned
 
-    change_cluster(target, Operation, steps, complete=False, consent=consent)
+    change_cluster(store, Operation, steps, complete=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,9 +146,7 @@ class OwnPlaybook:
     play: Callable[[Cluster, str], int]
 
 
-def upgrade(
-    target: Target, nodes: Sequence[str], playbook: OwnPlaybook | None, consent: Consent
-) -> list[str]:
+def upgrade(store: ClusterStore, nodes: Sequence[str], playbook: OwnPlaybook | None) -> list[str]:
     """Update the operating system of some nodes, by default all, one at a time.
 
     Returns:
@@ -162,7 +161,7 @@ def upgrade(
         if playbook:
             names = playbook.select(cluster, names)
             work = RunOwnPlaybook(str(playbook.file), partial(_play, playbook, cluster))
-        if caller.current().check and (manager := locked_by_restart(operation)):
+        if current().check and (manager := locked_by_restart(operation)):
             return before_upgrade(manager)
         snapshot = observe_systems(
             operation, names or cluster.declaration.names, asks_apt=playbook is None
@@ -177,7 +176,7 @@ def upgrade(
             operation.progress("there are no updates, and no reboot is needed")
         return planned
 
-    change_cluster(target, Operation, steps, consent=consent)
+    change_cluster(store, Operation, steps)
     return omissions
 
 
@@ -186,13 +185,13 @@ def _play(playbook: OwnPlaybook, cluster: Cluster, name: str) -> int:
         return playbook.play(cluster, name)
 
 
-def _change(target: Target, node: str, steps: Callable[[Operation, str], NodesPlan]) -> None:
+def _change(store: ClusterStore, node: str, steps: Callable[[Operation, str], NodesPlan]) -> None:
     """Run the steps for one node, which may be named by its number."""
 
     def plan(operation: Operation) -> NodesPlan:
         return steps(operation, operation.cluster.node(node).name)
 
-    change_cluster(target, Operation, plan)
+    change_cluster(store, Operation, plan)
 
 
 def _effects(moves: Sequence[Step[Operation]]) -> list[Effect]:

@@ -17,7 +17,7 @@ from provision.cluster.nodes.observe import observe_stop
 from provision.cluster.nodes.planning import plan_stop
 from provision.cluster.placement import pins, rejoin
 from provision.cluster.steps import late_lock, ownership
-from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.phases import Phase
 from provision.cluster.steps.step import Reach, Step
@@ -28,7 +28,7 @@ from provision.cluster.swarm.restart import resume, unlock_and_repair
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import MachineState
 from provision.notices import Notice
-from provision.report.command_output import CommandOutput, PhaseOutput
+from provision.report.command_output import PhaseOutput
 from provision.verify.checks import consul_security, registered, services
 from provision.verify.checks.base import Check
 from provision.waiting import attempts
@@ -55,25 +55,17 @@ class Started:
     next_step: tuple[str, str] | None = None
 
 
-def stop(
-    workspace: Path,
-    name: str,
-    *,
-    output: CommandOutput | None = None,
-    consent: Consent | None = None,
-) -> list[str]:
+def stop(workspace: Path, name: str) -> list[str]:
     """Shut down all machines of a cluster, and return the names of those that were not stopped.
 
-    Parameters:
-        consent: is asked if Docker would delete anonymous volumes that have files, or if no manager
-            can keep services with their data.
+    The caller is asked if Docker would delete anonymous volumes that have files, or if no manager
+    can keep services with their data.
 
     Raises:
         UsageError: the cluster has existing servers, is locked or has a new home, or data would be
             lost. Nothing was changed.
         MachineError: some machines did not stop.
     """
-    output = output or CommandOutput()
 
     def steps(execution: Execution) -> list[Step[Operation] | Phase]:
         _refuse_servers(execution.cluster)
@@ -88,19 +80,10 @@ def stop(
         *pinning, stop = plan_stop(snapshot, names)
         return [*pinning, Phase("Machines", [stop], f"{len(names)} stopped")]
 
-    return (
-        execute(workspace, name, steps, consent=consent, progress=output.progress, output=output)
-        or []
-    )
+    return execute(workspace, name, steps) or []
 
 
-def start(
-    workspace: Path,
-    name: str,
-    *,
-    output: CommandOutput | None = None,
-    timeout: float = START_TIMEOUT,
-) -> Started:
+def start(workspace: Path, name: str, *, timeout: float = START_TIMEOUT) -> Started:
     """Start all machines of a cluster, unlock its managers, and wait until it is healthy.
 
     Parts that were never formed, and nodes that have never joined them, are not awaited.
@@ -112,21 +95,18 @@ def start(
         UsageError: a machine does not exist, or the cluster is locked or has a new home.
         MachineError: a machine does not start, or a check does not pass in time.
     """
-    output = output or CommandOutput()
 
     def steps(execution: Execution) -> list[Step[Operation] | Phase]:
         return _plan_start(_observe_start(execution), timeout)
 
-    started: Started = execute(workspace, name, steps, progress=output.progress, output=output)
+    started: Started = execute(workspace, name, steps)
     return started
 
 
-def await_health(workspace: Path, name: str, output: CommandOutput, timeout: float) -> Started:
+def await_health(workspace: Path, name: str, timeout: float) -> Started:
     """Do the rest of ``start`` for machines that have just booted."""
     steps = [AwaitCluster((), timeout, as_repair=True)]
-    started: Started = execute(
-        workspace, name, lambda execution: steps, progress=output.progress, output=output
-    )
+    started: Started = execute(workspace, name, lambda execution: steps)
     return started
 
 
@@ -170,9 +150,9 @@ class AwaitCluster(Step[Operation]):
     def run(self, operation: Operation, /) -> Started:
         if not operation.cluster.declaration.nodes:
             return Started(self.started)
-        with operation.output.phase("Health") as phase:
+        with current().output.phase("Health") as phase, operation.shown_in(phase) as inside:
             ownership.require_owner(operation.cluster, operation.sessions)
-            next_step = _wait_until_healthy(operation.shown_in(phase), phase, self.timeout)
+            next_step = _wait_until_healthy(inside, phase, self.timeout)
         return Started(self.started, next_step)
 
 

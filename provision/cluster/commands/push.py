@@ -5,12 +5,12 @@ from functools import partial
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.change import change_services
-from provision.cluster.executor import caller
 from provision.cluster.executor.lock import nodes_locked
-from provision.cluster.images.push import LineProgress, Pushed, nodes_of
+from provision.cluster.images.push import Pushed, nodes_of
 from provision.cluster.images.registry import registry_of
 from provision.cluster.images.source import ImageSource, image_sources
 from provision.cluster.images.steps import PushImages
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 
@@ -18,7 +18,6 @@ from provision.cluster.steps.step import Step
 def push_images(
     cluster: Cluster,
     images: Sequence[str],
-    progress: LineProgress,
     report: Callable[[Cluster, ImageSource, list[Pushed]], None],
     *,
     pattern: str,
@@ -36,15 +35,15 @@ def push_images(
     def steps(cluster: Cluster) -> list[Step[Operation]]:
         destination = registry_of(cluster) if to_registry else nodes_of(cluster, pattern)
         return [
-            PushImages(source, destination, force, progress, partial(report, cluster, source))
+            PushImages(source, destination, force, partial(report, cluster, source))
             for source in image_sources(cluster, images)
         ]
 
     pushes = steps(cluster)  # Refuse bad input before any wait.
-    if caller.current().check:
+    if current().check:
         change_services(cluster, pushes)
         return
-    with nodes_locked(cluster, partial(progress, "")) as current:
-        if current is not cluster:
-            pushes = steps(current)
-        change_services(current, pushes)
+    with nodes_locked(cluster) as locked:
+        if locked is not cluster:
+            pushes = steps(locked)
+        change_services(locked, pushes)

@@ -1,26 +1,26 @@
 """`provision recover`: regain a quorum that is permanently lost."""
 
-from provision.cluster.commands.change import Target, change_cluster
+from provision.cluster.commands.change import change_cluster
 from provision.cluster.consul import plans as consul_plans
 from provision.cluster.consul import recover as consul_recover
-from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.swarm import recover as swarm_recover
 from provision.cluster.swarm import recovery_plan
+from provision.machines.store import ClusterStore
 
 
-def consul(target: Target, consent: Consent) -> None:
+def consul(store: ClusterStore) -> None:
     """Form a new Consul cluster from the remaining servers."""
 
     def steps(operation: ConsulOperation) -> list[Step[Operation]]:
         remains = consul_recover.observe(operation)
         return with_approval(consul_plans.recovery(remains), "Continue?")
 
-    change_cluster(target, ConsulOperation, steps, consent=consent)
+    change_cluster(store, ConsulOperation, steps)
 
 
-def swarm(target: Target, node: str | None, consent: Consent) -> None:
+def swarm(store: ClusterStore, node: str | None) -> None:
     """Form a new swarm from a manager, by default the one with the newest Raft log."""
 
     def steps(operation: SwarmOperation) -> list[Step[Operation]]:
@@ -28,14 +28,14 @@ def swarm(target: Target, node: str | None, consent: Consent) -> None:
         remains = swarm_recover.observe(operation)
         return with_approval(recovery_plan.recovery(remains, name), "Continue?")
 
-    change_cluster(target, SwarmOperation, steps, complete=False, consent=consent)
+    change_cluster(store, SwarmOperation, steps, complete=False)
 
 
-def manager(target: Target, node: str, consent: Consent) -> None:
+def manager(store: ClusterStore, node: str) -> None:
     """Discard the outdated state of a manager that is back after a recovery."""
 
     def steps(operation: SwarmOperation) -> list[Step[Operation]]:
         returned = swarm_recover.observe_returned(operation, operation.cluster.node(node))
         return with_approval(recovery_plan.reset(returned), f"Discard the swarm state on {node}?")
 
-    change_cluster(target, SwarmOperation, steps, complete=False, consent=consent)
+    change_cluster(store, SwarmOperation, steps, complete=False)

@@ -3,7 +3,7 @@
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
@@ -20,7 +20,7 @@ from provision.cluster.images.availability import ask_registry
 from provision.cluster.images.elf import own_architecture
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
-from provision.cluster.images.push import LineProgress, push
+from provision.cluster.images.push import push
 from provision.cluster.images.registry import (
     OFFICIAL_IMAGE,
     Registry,
@@ -30,13 +30,13 @@ from provision.cluster.images.registry import (
 )
 from provision.cluster.images.source import archive_source
 from provision.cluster.model.changes import Effect, Kind, Verb
+from provision.cluster.steps.caller import progress, showing
 from provision.cluster.steps.common import RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
-from provision.runner.events import Subscriber
 
 DEFAULT_IMAGE = "provision-registry:2"
 """The image that provision builds from Debian's package."""
@@ -71,11 +71,10 @@ def _declare(
     )
 
 
+@showing()
 def run(
     workspace: Path,
     name: str,
-    progress: LineProgress,
-    subscribers: Sequence[Subscriber] = (),
     *,
     node: str | None = None,
     host: str | None = None,
@@ -102,9 +101,9 @@ def run(
         old = registry_of(execution.cluster) if has_run else registry
         if old.image != registry.image == OFFICIAL_IMAGE:
             _require_official_image(execution.cluster, registry.node)
-        return _plan(old, registry, progress)
+        return _plan(old, registry)
 
-    execute(workspace, name, steps, progress=progress, subscribers=subscribers)
+    execute(workspace, name, steps)
     cluster = Cluster.open(workspace, name)
     for warning in image_warnings(cluster):
         progress("", Notice.warning(warning))
@@ -129,7 +128,7 @@ def _require_official_image(cluster: Cluster, node: str) -> None:
     )
 
 
-def _plan(old: Registry, registry: Registry, progress: LineProgress) -> list[Step[Operation]]:
+def _plan(old: Registry, registry: Registry) -> list[Step[Operation]]:
     effect = Effect(Verb.RESTART, Kind.SERVICE, "registry", old.node)
     if old.node != registry.node:
         effect = Effect(Verb.MOVE, Kind.SERVICE, "registry", old.node, "without its images")
@@ -139,13 +138,12 @@ def _plan(old: Registry, registry: Registry, progress: LineProgress) -> list[Ste
         expected=[effect] if old != registry else [],
         hint="run `provision docker service logs registry` to see the registry's output",
     )
-    return [_Prepare(registry, progress), start]
+    return [_Prepare(registry), start]
 
 
 @dataclass(frozen=True, slots=True)
 class _Prepare(Step[Operation]):
     registry: Registry
-    progress: LineProgress
 
     def describe(self) -> str:
         return "prepare the registry's certificates, settings and image"
@@ -157,7 +155,7 @@ class _Prepare(Step[Operation]):
         variables = {f"registry_{name}": value for name, value in settings.items()}
         cluster.store.write_file(variables_file(cluster.store), yaml.safe_dump(variables))
         if registry.image == DEFAULT_IMAGE:
-            _load_default_image(cluster, registry.node, self.progress)
+            _load_default_image(cluster, registry.node)
 
 
 def _why_not_packed(cluster: Cluster, registry: Registry) -> str:
@@ -172,7 +170,7 @@ def _why_not_packed(cluster: Cluster, registry: Registry) -> str:
     return "" if cpu == own_architecture() else f"this machine cannot build an image for {cpu}"
 
 
-def _load_default_image(cluster: Cluster, node: str, progress: LineProgress) -> None:
+def _load_default_image(cluster: Cluster, node: str) -> None:
     with engine_errors(node):
         if images.find_image(engine_of(cluster, node), DEFAULT_IMAGE) is not None:
             return
@@ -188,7 +186,7 @@ def _load_default_image(cluster: Cluster, node: str, progress: LineProgress) -> 
             entrypoint=["/usr/bin/docker-registry"], environment=["OTEL_TRACES_EXPORTER=none"]
         )
         pack(DEFAULT_IMAGE, tree, settings, archive)
-        for result in push(cluster, archive_source(archive), [node], progress):
+        for result in push(cluster, archive_source(archive), [node]):
             if result.error is not None:
                 raise result.error
 

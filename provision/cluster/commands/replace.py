@@ -2,7 +2,7 @@
 
 import dataclasses
 import secrets
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
@@ -18,11 +18,11 @@ from provision.cluster.commands.bootstrap.command import bootstrap, require_vali
 from provision.cluster.commands.up.command import up
 from provision.cluster.commands.up.request import UpRequest
 from provision.cluster.commands.up.requirements import refuse_lost_keys
+from provision.cluster.commands.up.review import refuse_plan
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name
 from provision.cluster.inventories import description
-from provision.cluster.model.changes import Verb
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.creation import check_prepare
 from provision.cluster.nodes.data import replacement, saved_volumes
@@ -31,6 +31,7 @@ from provision.cluster.nodes.data.selection import Selection, find_data, measure
 from provision.cluster.nodes.observe import observe
 from provision.cluster.nodes.planning import CANCEL_HINT, plan_replacement
 from provision.cluster.placement import rejoin
+from provision.cluster.steps.caller import changed, consenting, current, progress
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.steps.step import Step, with_approval
@@ -43,7 +44,6 @@ from provision.cluster.swarm.spreading import spread
 from provision.cluster.swarm.state import data_root
 from provision.docker_types import image_of
 from provision.errors import MachineError, UsageError
-from provision.report.command_output import CommandOutput
 from provision.transport.pool import SessionPool
 
 
@@ -52,12 +52,9 @@ def replace(
     name: str,
     node: str,
     *,
-    output: CommandOutput,
-    approve: Callable[[Sequence[str]], None] | None = None,
     force: bool = False,
     wait: float = DRAIN_TIMEOUT,
     release: str | None = None,
-    consent: Consent | None = None,
     copy: bool = True,
 ) -> None:
     """Remove a node, create its machine again, and let it join the cluster with its data.
@@ -66,14 +63,9 @@ def replace(
 
     Parameters:
         node: the name or number of the node.
-        output: shows the progress.
-        approve: called before anything changes, with a list of the data that will be deleted. It
-            raises an error to cancel the replacement.
         force: replace the node even if it does not answer.
         wait: seconds to wait for its tasks to run on other nodes.
         release: the release of the new machine. None keeps the current one.
-        consent: is asked before anything changes. None approves everything except the loss of a
-            volume that a service or container uses.
         copy: carry the volumes and mounted folders over.
 
     Raises:
@@ -81,7 +73,6 @@ def replace(
             the replacement is not approved. Nothing was changed.
         MachineError: a step failed.
     """
-    approved: list[list[str]] = []
 
     def steps(execution: Execution) -> list[Step[Operation]]:
         require_valid_settings(execution.cluster)
@@ -124,31 +115,19 @@ def replace(
         carried = set(saved.names if saved and saved.has_new_machine else ())
         if is_running and copy and not has_copy:
             earlier = saved.sources if saved else ()
-            may_delete = consent is not None and consent.delete_volumes
+            may_delete = current().consent.delete_volumes
             selection, survey = _select_data(operation, survey, old, earlier, may_delete=may_delete)
             carried = set(selection.sources)
         snapshot = dataclasses.replace(snapshot, survey=survey, declaration=declaration)
         saving = SaveData(old.name, selection)
         plan = plan_replacement(snapshot, old.name, carried, saving, force=force, wait=wait)
-        losses = [e.subject for step in plan for e in step.effects() if e.verb == Verb.DELETE]
-        if approve is not None and losses not in approved:
-            approve(losses)
-            approved.append(losses)
         prepare = Prepare(old.name, selection, parts, has_copy, record)
         return [
             *with_approval([prepare, *plan], f"Replace {old.name}, and destroy its machine?"),
             Rebuild(old.name, parts, moving_replicas(survey, old.name)),
         ]
 
-    execute(
-        workspace,
-        name,
-        steps,
-        consent=consent or Consent(yes=True),
-        progress=output.progress,
-        subscribers=[output],
-        output=output,
-    )
+    execute(workspace, name, steps)
 
 
 @dataclass(frozen=True)
@@ -224,13 +203,14 @@ class Rebuild(Step[Operation]):
 
     def run(self, operation: Operation, /) -> None:
         store = operation.cluster.store
-        output = operation.output
-        up(store.root, store.name, UpRequest(ClusterRequest()), output)
+        with changed(consent=Consent(show_plan=refuse_plan)):
+            up(store.root, store.name, UpRequest(ClusterRequest()))
         if self.parts:
-            bootstrap(store.root, store.name, self.parts, output=output)
+            with consenting(yes=False, delete_volumes=False):  # They were about the old machine.
+                bootstrap(store.root, store.name, self.parts)
         if "swarm" in self.parts:
             self._resume_service(operation)
-        output.progress(self.node, "replaced")
+        progress(self.node, "replaced")
 
     @convert_no_answer()
     def _resume_service(self, operation: Operation) -> None:

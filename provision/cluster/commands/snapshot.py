@@ -24,20 +24,12 @@ from provision.cluster.survey import owner
 from provision.cluster.survey.look import look
 from provision.errors import DataError, UsageError
 from provision.machines.composite import CompositeDriver
-from provision.machines.driver import INCOMPLETE, MachineState, Progress, SavingDriver
+from provision.machines.driver import INCOMPLETE, MachineState, SavingDriver
 from provision.machines.store import ClusterStore
-from provision.report.command_output import CommandOutput
 from provision.terminal import quantity
 
 
-def save(
-    workspace: Path,
-    cluster: str,
-    name: str,
-    *,
-    replaces: bool = False,
-    output: CommandOutput | None = None,
-) -> SavedCluster:
+def save(workspace: Path, cluster: str, name: str, *, replaces: bool = False) -> SavedCluster:
     """Save a snapshot. The machines pause while their disks are copied.
 
     Raises:
@@ -45,7 +37,6 @@ def save(
         MachineError: a disk cannot be copied. No part of the snapshot remains.
     """
     snapshot_files.check_name(name)
-    output = output or CommandOutput()
 
     def steps(execution: Execution) -> list[Phase]:
         if name in snapshot_files.names(execution.store) and not replaces:
@@ -57,20 +48,11 @@ def save(
         machines = _complete_machines(execution.cluster)
         return [Phase("Snapshot", [Save(name, machines)], quantity(len(machines), "machine"))]
 
-    saved: SavedCluster = execute(
-        workspace, cluster, steps, progress=output.progress, output=output
-    )
+    saved: SavedCluster = execute(workspace, cluster, steps)
     return saved
 
 
-def restore(
-    workspace: Path,
-    cluster: str,
-    name: str,
-    *,
-    consent: Consent | None = None,
-    output: CommandOutput | None = None,
-) -> None:
+def restore(workspace: Path, cluster: str, name: str) -> None:
     """Replace all machines and the state with those of a snapshot. ``resume`` has to follow.
 
     Raises:
@@ -78,7 +60,6 @@ def restore(
             or the user has declined. Nothing was changed.
         MachineError: a machine could not be restored. Run the same command again.
     """
-    output = output or CommandOutput()
 
     def steps(execution: Execution) -> list[Phase]:
         present = execution.cluster
@@ -96,28 +77,18 @@ def restore(
         )
         return [Phase("Machines", [step], f"{len(saved.machines)} restored")]
 
-    execute(
-        workspace,
-        cluster,
-        steps,
-        consent=consent,
-        progress=output.progress,
-        output=output,
-        ends_restore=True,
-    )
+    execute(workspace, cluster, steps, ends_restore=True)
 
 
-def resume(
-    workspace: Path, cluster: str, name: str, output: CommandOutput, timeout: float
-) -> power.Started:
+def resume(workspace: Path, cluster: str, name: str, timeout: float) -> power.Started:
     """Wait until a restored cluster is healthy, and repeat the later grants and revocations."""
-    started = power.await_health(workspace, cluster, output, timeout)
+    started = power.await_health(workspace, cluster, timeout)
     saved = snapshot_files.read(ClusterStore(workspace, cluster), name)
-    apply_present_grants(workspace, cluster, saved.directory, output)
+    apply_present_grants(workspace, cluster, saved.directory)
     return started
 
 
-def remove(workspace: Path, cluster: str, names: Sequence[str], progress: Progress) -> None:
+def remove(workspace: Path, cluster: str, names: Sequence[str]) -> None:
     """Remove snapshots. Raises UsageError if one does not exist, or a restore still needs it."""
 
     def steps(execution: Execution) -> list[Step[Operation]]:
@@ -126,7 +97,7 @@ def remove(workspace: Path, cluster: str, names: Sequence[str], progress: Progre
                 snapshot_files.read(execution.store, name)
         return [RemoveSnapshots(names, expected=removals(names))]
 
-    execute(workspace, cluster, steps, consent=Consent(yes=True), progress=progress)
+    execute(workspace, cluster, steps, consent=Consent(yes=True), has_phases=False)
 
 
 def removals(names: Sequence[str]) -> list[Effect]:

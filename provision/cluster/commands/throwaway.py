@@ -126,7 +126,7 @@ def _handling(handler: _Handler, *numbers: int) -> Iterator[None]:
 
 def _remove(store: ClusterStore) -> None:
     try:
-        down(store.root, store.name, progress=lambda machine, line: None)
+        down(store.root, store.name)
     except ProvisionError as error:
         raise MachineError(
             f"cannot remove the throwaway cluster {store.name}: {error.message}",

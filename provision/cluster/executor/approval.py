@@ -4,18 +4,18 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from provision.cluster.executor.caller import Caller, DryRunFinished
 from provision.cluster.model.changes import RESTART_NOTE, Effect, Verb
+from provision.cluster.steps.caller import DryRunFinished, current
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import CheckableStep, Step
 from provision.errors import UsageError
 from provision.terminal import clean
 
 
-def describe(
+def _describe(
     steps: Sequence[Step[Any]], context_of: Callable[[Step[Any]], Any], show: Callable[[str], None]
 ) -> Any:
-    """Do a dry run, and return the result of the last step that has its own."""
+    """Show the steps of a dry run, and return the result of the last step that has its own."""
     result = None
     for number, step in enumerate(steps, 1):
         if not isinstance(step, CheckableStep):
@@ -23,7 +23,7 @@ def describe(
         for line in (*step.details(), *step.effects()):
             show(clean(f"   {line}"))
         if isinstance(step, CheckableStep):
-            result = step.run(context_of(step), check=True)
+            result = step.run(context_of(step))
     if any(step.restarts_docker for step in steps):
         show(RESTART_NOTE)
     return result
@@ -32,12 +32,11 @@ def describe(
 def dry_run(
     steps: Sequence[Step[Any]],
     context_of: Callable[[Step[Any]], Any],
-    caller: Caller,
-    consent: Consent | None,
+    consent: Consent | None = None,
     *,
     lists_steps: bool = True,
 ) -> Any:
-    """Show steps in place of running them, and return the result of ``describe``.
+    """Show steps in place of running them, and return the result of ``_describe``.
 
     Parameters:
         consent, lists_steps: as for ``execute``.
@@ -46,8 +45,9 @@ def dry_run(
         UsageError: the command would refuse the steps without asking.
         DryRunFinished: the command does not report its dry run itself.
     """
+    caller = current()
     show = caller.consent.show if lists_steps else lambda line: None
-    result = describe(steps, context_of, show)
+    result = _describe(steps, context_of, show)
     if caller.reports_dry_run:
         return result
     consent = consent or caller.consent

@@ -1,9 +1,10 @@
 """The executor, through which all commands change a cluster. Its rules follow from the steps."""
 
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import ExitStack, nullcontext, suppress
 from contextvars import ContextVar
+from dataclasses import dataclass
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
@@ -14,11 +15,11 @@ from provision.cluster import snapshot_files
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.executor import other_project, unfinished
 from provision.cluster.executor.approval import Approval, carry_out, dry_run
-from provision.cluster.executor.caller import current
 from provision.cluster.executor.cluster_lock import ClusterLock, Managers, NoManager
 from provision.cluster.model.changes import Effect
 from provision.cluster.project.project_roles import copies_for
 from provision.cluster.steps import late_lock, ownership
+from provision.cluster.steps.caller import changed, current, showing
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.steps.phases import Phase, Phases
@@ -27,14 +28,19 @@ from provision.cluster.survey import owner
 from provision.cluster.survey.look import look, look_at_machines, split_by_state
 from provision.cluster.survey.model import Survey
 from provision.errors import MachineError, ProvisionError, UsageError
-from provision.machines.driver import Progress
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
-from provision.report.command_output import CommandOutput
-from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
-Planner = Callable[["Execution"], Sequence[Step[Any] | Phase]]
+
+@dataclass(frozen=True, slots=True)
+class Draft:
+    """A plan whose ``review`` shows it or runs playbooks in check mode, and returns the steps."""
+
+    review: Callable[[], Sequence[Step[Any] | Phase]]
+
+
+Planner = Callable[["Execution"], Sequence[Step[Any] | Phase] | Draft]
 """Observes a cluster and returns the steps. It changes nothing, and may be called repeatedly."""
 
 _running: ContextVar[tuple[Execution, ...]] = ContextVar("running", default=())
@@ -47,9 +53,7 @@ def execute(
     *,
     consent: Consent | None = None,
     lists_steps: bool = True,
-    progress: Progress = lambda machine, line: None,
-    subscribers: Sequence[Subscriber] = (),
-    output: CommandOutput | None = None,
+    has_phases: bool = True,
     prepare: Callable[[Cluster], object] | None = None,
     durations: Callable[[Mapping[str, float]], object] = lambda seconds: None,
     ends_restore: bool = False,
@@ -61,9 +65,9 @@ def execute(
 
     Parameters:
         names: the clusters. All are planned and approved before the first one changes.
-        consent: replaces the caller's, for a command that has options or rules of its own.
+        consent: replaces the caller's, for a command that has rules of its own.
         lists_steps: whether a dry run shows the steps. If not, the command shows its own plan.
-        output: shows the plan's phases.
+        has_phases: open the caller's output. If not, the caller gets only lines of progress.
         prepare: updates the workspace's files after the approval, before a cluster's first step.
         durations: gets the seconds of each phase after a cluster's last step.
         ends_restore: whether the plan can follow an interrupted restore of a snapshot.
@@ -74,10 +78,10 @@ def execute(
     """
     caller = current()
     executions: list[Execution] = []
-    with ExitStack() as cleanup, convert_no_answer():
+    with showing() if has_phases else nullcontext(), ExitStack() as cleanup, convert_no_answer():
         for name in [names] if isinstance(names, str) else names:
             store = ClusterStore(workspace, name)
-            execution = Execution(store, progress, subscribers, caller.check, cleanup, output)
+            execution = Execution(store, cleanup)
             if not ends_restore:
                 snapshot_files.refuse_half_restored(store)
             execution.settle_and_plan(plan)
@@ -85,7 +89,7 @@ def execute(
         steps = [step for execution in executions for step in execution.steps]
         if caller.check:
             context_of = partial(_context_of, executions)
-            return dry_run(steps, context_of, caller, consent, lists_steps=lists_steps)
+            return dry_run(steps, context_of, consent, lists_steps=lists_steps)
         approval = Approval(steps, consent or caller.consent)
         for execution in executions:
             if execution.lock.begin(execution.steps, execution.observed_at) or approval.has_asked:
@@ -104,23 +108,13 @@ def execute(
     return result
 
 
-def execute_as_guest(
-    operation: Operation, steps: Sequence[Step[Operation]], *, consent: Consent | None = None
-) -> Any:
+def execute_as_guest(operation: Operation, steps: Sequence[Step[Operation]]) -> Any:
     """Like ``execute``, for steps that anybody with access may run, and that save no state."""
     guard_project(operation.cluster.store, (effect for step in steps for effect in step.effects()))
-    caller = current()
     with convert_no_answer():
-        if caller.check:
-            return dry_run(steps, lambda step: operation, caller, consent)
-        return carry_out(steps, operation, consent or caller.consent)
-
-
-@contextmanager
-def guest_operation(cluster: Cluster) -> Iterator[Operation]:
-    """Yield an operation for steps of ``execute_as_guest`` that show their progress themselves."""
-    with SessionPool() as sessions:
-        yield Operation(cluster, sessions, lambda line: None)
+        if current().check:
+            return dry_run(steps, lambda step: operation)
+        return carry_out(steps, operation, current().consent)
 
 
 def _context_of(executions: Sequence[Execution], step: Step[Any]) -> Any:
@@ -138,19 +132,10 @@ class Execution:
     """One command on one cluster, whose directory it locks. Planners observe through it.
 
     Parameters:
-        check: whether this is a dry run.
         cleanup: ends after the last step, while the directory is still locked.
     """
 
-    def __init__(
-        self,
-        store: ClusterStore,
-        progress: Progress,
-        subscribers: Sequence[Subscriber],
-        check: bool,
-        cleanup: ExitStack,
-        output: CommandOutput | None = None,
-    ) -> None:
+    def __init__(self, store: ClusterStore, cleanup: ExitStack) -> None:
         self._outer = next(
             (e for e in _running.get() if e.store.directory == store.directory), None
         )
@@ -158,15 +143,14 @@ class Execution:
         if self._outer is None:
             cleanup.enter_context(store.lock(imported=True))
             cleanup.callback(_running.reset, _running.set((*_running.get(), self)))
-        self.subscribers, self.check, self.cleanup = subscribers, check, cleanup
-        self.output = output or CommandOutput()
+        self.cleanup = cleanup
         self.steps: Sequence[Step[Any]] = ()
         self.phases = Phases()
-        self._progress, self._notes = progress, set[tuple[str, str]]()
+        self._progress, self._notes = current().progress, set[tuple[str, str]]()
         self.observed_at = 0.0
         self._is_planning = False
         self._marks: Survey | None = None  # None until a plan has checked the owner.
-        lock = ClusterLock(self._managers, partial(self.progress, ""))
+        lock = ClusterLock(self._managers, partial(self._show, ""))
         self.lock: ClusterLock = self._outer.lock if self._outer else lock
 
     @cached_property
@@ -215,7 +199,7 @@ class Execution:
         machines = self.cluster.as_machines()
         return look_at_machines(machines, self.sessions, parts=["engine"], disks=())
 
-    def progress(self, machine: str, line: str) -> None:
+    def _show(self, machine: str, line: str) -> None:
         """Show a line, but not again if the plan is repeated."""
         if not (self._is_planning and (machine, line) in self._notes):
             self._notes.add((machine, line))
@@ -238,14 +222,7 @@ class Execution:
         self, cluster: Cluster, kind: type[OperationType]
     ) -> OperationType:
         """Return an operation with this command's sessions and output. It checks no owner."""
-        return kind(
-            cluster,
-            self.sessions,
-            partial(self.progress, ""),
-            self.subscribers,
-            machine_progress=self.progress,
-            output=self.output,
-        )
+        return kind(cluster, self.sessions, partial(self._show, ""))
 
     def plan(self, planner: Planner) -> None:
         """Observe and plan afresh, and refuse steps that this workspace or project may not run."""
@@ -255,9 +232,11 @@ class Execution:
         self._marks = None
         self.observed_at = time.monotonic()
         try:
-            self.steps = self.phases.flatten(planner(self))
+            with changed(progress=self._show):
+                plan = planner(self)
         finally:
             self._is_planning = False
+        self.steps = self.phases.flatten(plan.review() if isinstance(plan, Draft) else plan)
         guard_project(self.store, (effect for step in self.steps for effect in step.effects()))
         reach = {step.reach for step in self.steps}
         if reach - {Reach.WORKSPACE}:
@@ -330,7 +309,7 @@ class Execution:
             return False
         operation, is_changed = self.operation_on(self.cluster, Operation), False
         for work in unfinished.read(self.store, operation.view if asks_nodes else None):
-            if work.finish and not self.check:
+            if work.finish and not current().check:
                 self.lock.acquire()
                 self.mark_nodes()
                 work.finish(operation)

@@ -28,7 +28,7 @@ from provision.agent.docker.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
-from provision.cluster.executor import caller
+from provision.cluster.steps.caller import current
 from provision.errors import ProvisionError, UsageError
 from provision.notices import Notice
 from provision.terminal import clean
@@ -68,7 +68,7 @@ class Lock:
             "host": socket.gethostname(),
             "process": str(os.getpid()),
             "system": _system(),
-            "command": caller.current().command,
+            "command": current().command,
             "token": secrets.token_hex(8),
         }
         self._mutex, self._ended = threading.RLock(), threading.Event()
@@ -220,12 +220,12 @@ def stack_locked(
 
 
 @contextmanager
-def nodes_locked(cluster: Cluster, progress: Callable[[str], None]) -> Iterator[Cluster]:
+def nodes_locked(cluster: Cluster) -> Iterator[Cluster]:
     """Keep changes of nodes out if a swarm works, and yield the cluster as it is after any wait."""
     with ExitStack() as cleanup:
         with suppress(ProvisionError):
             cluster, _ = cleanup.enter_context(
-                stack_locked(cluster, secrets.token_hex(8), progress)
+                stack_locked(cluster, secrets.token_hex(8), current().narrate)
             )
         yield cluster
 

@@ -4,7 +4,6 @@ import os
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
 
 from provision.cluster.project import project_folders
 from provision.cluster.project.project_file import FILE, ProjectFile
@@ -12,29 +11,7 @@ from provision.cluster.project.workspace import VARIABLE, own_workspace
 from provision.errors import UsageError
 from provision.machines.places import WORKSPACE
 from provision.machines.store import ClusterStore
-
-
-class Selection(Protocol):
-    """How a command line selects its cluster. ``Invocation`` explains the members."""
-
-    named: str | None
-
-    @property
-    def cluster(self) -> str: ...
-
-    @property
-    def default(self) -> str: ...
-
-    @property
-    def is_selected(self) -> bool: ...
-
-    @property
-    def workspace(self) -> Path: ...
-
-    @property
-    def file(self) -> ProjectFile: ...
-
-    def warn(self, text: str) -> None: ...
+lazy from provision.cluster.steps.caller import Selection
 
 
 @dataclass(frozen=True, slots=True)

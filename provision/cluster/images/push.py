@@ -4,13 +4,12 @@ import queue
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, cast
 
-from provision.access.homes import constraints
 from provision.access.swarm import name_of_host
 from provision.access.swarm_reader import SwarmReader
 from provision.agent.docker.engine_api import Engine
@@ -21,13 +20,13 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.names import add_name, plain_name, version_name
 from provision.cluster.images.source import ImageSource, registry_digest, source_on_managers
+from provision.cluster.steps.caller import current, progress
 from provision.cluster.survey.answers import meets
+from provision.docker_types import constraints
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
+from provision.machines.driver import Progress
 from provision.notices import Notice
 from provision.threads import ThreadPool
-
-LineProgress = Callable[[str, str], None]
-"""Shows a line of progress. It takes a node's name (or "") and the line, and is thread-safe."""
 
 _PROGRESS_INTERVAL = 3.0
 """Seconds between lines of progress."""
@@ -84,9 +83,7 @@ def push(
     cluster: Cluster,
     source: ImageSource,
     nodes: Sequence[str],
-    progress: LineProgress,
     *,
-    check: bool = False,
     force: bool = False,
     local: bool = True,
 ) -> list[Pushed]:
@@ -106,20 +103,18 @@ def push(
     for result in results:
         if result.error is None:
             progress(result.node, "already has the image")
-    if check:
+    if current().check:
         results += [Pushed(node, "would be loaded") for node, _ in targets]
     elif targets:
-        results += _send(source, targets, progress)
-    if local and not check:
+        results += _send(source, targets)
+    if local and not current().check:
         used = _used_images(cluster)
         with ThreadPool(len(nodes)) as pool:
-            results = list(
-                pool.map(lambda result: _mark(cluster, source, result, used, progress), results)
-            )
+            results = list(pool.map(lambda result: _mark(cluster, source, result, used), results))
     return sorted(results, key=lambda result: nodes.index(result.node))
 
 
-def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
+def copy_to_new_nodes(cluster: Cluster) -> list[str]:
     """Copy the images of services to nodes that lack them and cannot pull them from a registry.
 
     Otherwise, nodes that were added after `image push` could not run the services' tasks. If a copy
@@ -157,7 +152,7 @@ def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
         if source is None or source.is_in_registry():
             continue
         try:
-            results = push(cluster, source, nodes, progress)
+            results = push(cluster, source, nodes)
         except ProvisionError as error:  # The manager has stopped sending the image.
             results = [Pushed(node, "failed", error=error) for node in nodes]
         for result in results:
@@ -208,9 +203,7 @@ def _used_images(cluster: Cluster) -> set[str]:
     return set()
 
 
-def _mark(
-    cluster: Cluster, source: ImageSource, result: Pushed, used: set[str], progress: LineProgress
-) -> Pushed:
+def _mark(cluster: Cluster, source: ImageSource, result: Pushed, used: set[str]) -> Pushed:
     """Add the version tags that services use, or without which images would count as pulled.
 
     An Engine loads an image for another CPU without a word, so this also warns of that.
@@ -234,12 +227,10 @@ def _mark(
     return result
 
 
-def _send(
-    source: ImageSource, targets: Sequence[tuple[str, Engine]], progress: LineProgress
-) -> list[Pushed]:
+def _send(source: ImageSource, targets: Sequence[tuple[str, Engine]]) -> list[Pushed]:
     pipes = [Pipe() for _ in targets]
     fanout = Fanout(pipes)
-    finished = threading.Event()
+    finished, progress = threading.Event(), current().progress
     reporter = threading.Thread(
         target=_show_progress, args=(fanout, source.size, finished, progress), daemon=True
     )
@@ -263,9 +254,7 @@ def _send(
         reporter.join()
 
 
-def _load(
-    node: str, engine: Engine, pipe: Pipe, source: ImageSource, progress: LineProgress
-) -> Pushed:
+def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, progress: Progress) -> Pushed:
     began = time.monotonic()
     try:
         with engine_errors(node):
@@ -284,7 +273,7 @@ def _load(
 
 
 def _show_progress(
-    fanout: Fanout, size: int, finished: threading.Event, progress: LineProgress
+    fanout: Fanout, size: int, finished: threading.Event, progress: Progress
 ) -> None:
     reported_bytes, pace = -1, Pace()
     while not finished.wait(_PROGRESS_INTERVAL):

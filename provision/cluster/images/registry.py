@@ -10,9 +10,10 @@ from provision.agent.docker.registries import full_name, split_name
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.images.availability import ask_registry
-from provision.cluster.images.push import LineProgress, Pushed, push
+from provision.cluster.images.push import Pushed, push
 from provision.cluster.images.source import ImageSource
 from provision.cluster.model.upgrade_path import numbers
+from provision.cluster.steps.caller import current, progress
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.declared_view import with_settings
 from provision.errors import UsageError
@@ -94,21 +95,15 @@ def trust_everywhere(operation: Operation) -> None:
             operation.play("registry", {"registry_trust_only": True}, names)
 
 
-def publish(
-    cluster: Cluster,
-    registry: Registry,
-    source: ImageSource,
-    progress: LineProgress,
-    *,
-    check: bool = False,
-) -> list[Pushed]:
+def publish(cluster: Cluster, registry: Registry, source: ImageSource) -> list[Pushed]:
     """Push images to the registry through the Engine of its node, and return that node's result.
 
     Raises:
         TaskFailed: the registry or the Engine refused the images.
     """
+    check = current().check
     local = all(registry.name(name) != name for name in source.images)
-    results = push(cluster, source, [registry.node], progress, check=check, local=local)
+    results = push(cluster, source, [registry.node], local=local)
     if any(result.error for result in results):
         return results
     engine = engine_of(cluster, registry.node).waiting()

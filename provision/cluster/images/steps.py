@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from provision.cluster.images import push
 from provision.cluster.images.registry import Registry, publish
 from provision.cluster.images.source import ImageSource
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep, Step
 
@@ -16,9 +17,8 @@ class CopyImages(Step[Operation]):
         return "copy images to the nodes"
 
     def run(self, operation: Operation, /) -> None:
-        push.copy_to_new_nodes(
-            operation.cluster, lambda *parts: operation.progress(": ".join(filter(None, parts)))
-        )
+        with operation.as_plain_lines():
+            push.copy_to_new_nodes(operation.cluster)
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,18 +28,16 @@ class PushImages(CheckableStep[Operation]):
     source: ImageSource
     target: Registry | Sequence[str]
     force: bool
-    progress: push.LineProgress
     report: Callable[[list[push.Pushed]], None]
 
     def describe(self) -> str:
         return f"push {', '.join(self.source.images)}"
 
-    def run(self, operation: Operation, /, *, check: bool = False) -> None:
-        cluster = operation.cluster
-        source, target, progress = self.source, self.target, self.progress
+    def run(self, operation: Operation, /) -> None:
+        cluster, source, target = operation.cluster, self.source, self.target
         for name in source.images:
             progress("", f"{name} from {source.location}")
         if isinstance(target, Registry):
-            self.report(publish(cluster, target, source, progress, check=check))
+            self.report(publish(cluster, target, source))
         else:
-            self.report(push.push(cluster, source, target, progress, check=check, force=self.force))
+            self.report(push.push(cluster, source, target, force=self.force))

@@ -10,6 +10,7 @@ from provision.cluster.connections.each_machine import (
     on_each_machine,
     raise_failures,
 )
+from provision.cluster.steps.caller import current, progress
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.located import dump_data
 from provision.machines.driver import (
@@ -18,7 +19,6 @@ from provision.machines.driver import (
     Endpoint,
     MachineSpec,
     Problem,
-    Progress,
 )
 from provision.machines.places import FACTS
 from provision.machines.proxies import download_proxies, is_on_loopback
@@ -50,7 +50,7 @@ def check_prepare(
         cluster.driver.check_prepare(drivers_view(cluster), specs, replaced)
 
 
-def prepare(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) -> None:
+def prepare(cluster: Cluster, specs: Sequence[MachineSpec]) -> None:
     """Prepare the resources that machines share, such as their image and network.
 
     The new state is saved first, so that `down` can clean up after a killed run. If the driver
@@ -63,7 +63,7 @@ def prepare(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) 
     previous = Cluster.from_state(cluster.store, previous_state) if previous_state else None
     cluster.save()
     try:
-        cluster.driver.prepare(cluster.spec, specs, progress)
+        cluster.driver.prepare(cluster.spec, specs, current().progress)
     except ProvisionError as error:
         if previous is not None:
             previous.save()
@@ -77,7 +77,7 @@ def prepare(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) 
     cluster.subnet = cluster.driver.subnet(cluster.spec)
 
 
-def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) -> list[str]:
+def create_missing(cluster: Cluster, specs: Sequence[MachineSpec]) -> list[str]:
     """Create or start the machines that are not running, in parallel, and return their names.
 
     Raises:
@@ -94,7 +94,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
 
     def create(name: str) -> None:
         try:
-            endpoint = cluster.driver.create(cluster.spec, specs_by_name[name], progress)
+            endpoint = cluster.driver.create(cluster.spec, specs_by_name[name], current().progress)
         except ProvisionError as error:
             if name in running_names and name in cluster.endpoints:
                 # `machine restart` and `machine rm` find a machine only by its endpoint.
@@ -119,7 +119,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
 
     failures = on_each_machine(list(specs_by_name), create)
     cluster.save()  # The subnet may be new.
-    _save_proxies(cluster, progress)
+    _save_proxies(cluster)
     if failures and (problems := cluster.driver.check()):
         # The driver itself is broken, so report one error instead of one per machine.
         raise Problem.of(problems[0]).error(f"the driver '{cluster.driver.name}' stopped working")
@@ -127,7 +127,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
     return [spec.name for spec in specs if spec.name not in running_names]
 
 
-def _save_proxies(cluster: Cluster, progress: Progress) -> None:
+def _save_proxies(cluster: Cluster) -> None:
     """Write this machine's proxies to the cluster's variables, for playbooks and Docker Engines.
 
     Without proxy variables in the environment, for example in a cron job, nothing changes.

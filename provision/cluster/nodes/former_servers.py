@@ -12,12 +12,12 @@ from provision.cluster.credentials.grants import Grants
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.nodes import port_restriction, server_access
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.operation import data_directory
 from provision.cluster.survey import owner
 from provision.cluster.survey.effects import of_ended_tasks, volume_effect, volumes_on
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.swarm import autolock
-from provision.machines.driver import Progress
 from provision.notices import Notice
 from provision.transport.session import Sessions
 from provision.verify.checks import consul_api
@@ -113,7 +113,7 @@ class Departure:
             if name in self.survey.silent:
                 yield Effect(Verb.KEEP, Kind.ALL, "data", name, "the server does not answer")
 
-    def carry_out(self, cluster: Cluster, sessions: Sessions, progress: Progress) -> set[str]:
+    def carry_out(self, cluster: Cluster, sessions: Sessions) -> set[str]:
         """Let the servers leave, end the cluster's access to them, and remove their marks.
 
         A server that fails keeps its mark, and does not stop the others.
@@ -124,7 +124,7 @@ class Departure:
         Raises:
             MachineError: a person could keep access to a server that answers.
         """
-        server_access.remove_granted_keys(cluster, sessions, self.leaving, progress)
+        server_access.remove_granted_keys(cluster, sessions, self.leaving)
         view = cluster.view(sessions)
 
         def leave(node: Node) -> Iterator[Finding]:
@@ -141,8 +141,8 @@ class Departure:
         names = [name for name in self.leaving if name not in failed]
         surveys = [self.survey.nodes[name] for name in names]
         in_swarm = [node.name for node in surveys if self._stays_in_swarm(node)]
-        server_access.restore_docker(cluster, sessions, surveys, progress, in_swarm=in_swarm)
-        port_restriction.remove(cluster, sessions, names, progress)
+        server_access.restore_docker(cluster, sessions, surveys, in_swarm=in_swarm)
+        port_restriction.remove(cluster, sessions, names)
         if names:
             failed |= dict.fromkeys(ownership.clear_marks(cluster, sessions, names), "no answer")
         failed |= {name: why for name, why in self.survey.silent.items() if name in self.servers}
@@ -157,13 +157,13 @@ class Departure:
                 ),
             )
         if in_swarm or failed:
-            _save_unlock_key(cluster, progress)
+            _save_unlock_key(cluster)
         for name in names:
-            self._note_consuls_keys(self.survey.nodes[name], progress)
-        stuck = {name for name in names if self._warn_of_leftovers(name, progress)}
+            self._note_consuls_keys(self.survey.nodes[name])
+        stuck = {name for name in names if self._warn_of_leftovers(name)}
         return {name for name in names if self.leaving[name] and name not in stuck}
 
-    def _warn_of_leftovers(self, name: str, progress: Progress) -> bool:
+    def _warn_of_leftovers(self, name: str) -> bool:
         """Say which parts that the cluster formed stay on a server, and return whether any do."""
         node = self.survey.nodes[name]
         stays = {"swarm": self._stays_in_swarm(node), "consul": self._keeps_consul(node)}
@@ -179,7 +179,7 @@ class Departure:
             )
         return bool(parts)
 
-    def _note_consuls_keys(self, node: NodeSurvey, progress: Progress) -> None:
+    def _note_consuls_keys(self, node: NodeSurvey) -> None:
         """Say where to find the keys of a Consul that outlasts the cluster's secrets."""
         if self._keeps_consul(node) and node.owner.get("consul"):
             progress(
@@ -203,7 +203,7 @@ class Departure:
         return bool(has_consul) and "consul" not in self.leaving.get(node.name, ())
 
 
-def _save_unlock_key(cluster: Cluster, progress: Progress) -> None:
+def _save_unlock_key(cluster: Cluster) -> None:
     """Keep the key of a swarm that outlasts the cluster. A restart would lock it for good."""
     if key := cluster.store.read_secrets().get(autolock.KEY):
         file = cluster.store.root / f"{cluster.name}.unlock-key"

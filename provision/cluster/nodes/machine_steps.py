@@ -13,8 +13,9 @@ from provision.cluster.model.changes import Effect
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.nodes import port_restriction, server_access
 from provision.cluster.nodes.data import saved_volumes
-from provision.cluster.nodes.steps import NodeStep, named
+from provision.cluster.nodes.steps import NodeStep
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Reach
 from provision.cluster.survey import owner
@@ -144,24 +145,25 @@ class Release(_MachineStep):
         return f"remove the cluster's access and mark from {grouping.names(self.names)}"
 
     def run(self, operation: Operation, /) -> None:
-        cluster, progress = operation.cluster, named(operation)
-        self._end_access(operation)
-        if self.opens_ports:
-            port_restriction.remove(cluster, operation.sessions, self.names, progress)
-        for name in self.names:
-            ownership.release_server(cluster, name, progress)
+        cluster = operation.cluster
+        with operation.as_plain_lines():
+            self._end_access(operation)
+            if self.opens_ports:
+                port_restriction.remove(cluster, operation.sessions, self.names)
+            for name in self.names:
+                ownership.release_server(cluster, name)
 
     def _end_access(self, operation: Operation) -> None:
         """Remove keys and authorities, because `cluster revoke` does not reach a former node."""
-        cluster, sessions, progress = operation.cluster, operation.sessions, named(operation)
+        cluster, sessions = operation.cluster, operation.sessions
         endpoints = {
             name: cluster.endpoints[name] for name in cluster.endpoints.keys() & self.names
         }
         survey = look(cluster, sessions, parts=["engine", "owner"], endpoints=endpoints)
         nodes = [node for node in survey.nodes.values() if owner.is_own(cluster, node)]
-        server_access.remove_granted_keys(cluster, sessions, [n.name for n in nodes], progress)
+        server_access.remove_granted_keys(cluster, sessions, [n.name for n in nodes])
         in_swarm = [node.name for node in nodes if node.is_in_swarm]
-        server_access.restore_docker(cluster, sessions, nodes, progress, in_swarm=in_swarm)
+        server_access.restore_docker(cluster, sessions, nodes, in_swarm=in_swarm)
         people = ", ".join(grant.name for grant in Grants(cluster.store).all())
         if not people:
             return

@@ -24,12 +24,12 @@ from provision.agent.packages.aptget import LOCK_TIMEOUT
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.changes import Change
 from provision.cluster.node_variables import declared_variables, proxy_environment
+from provision.cluster.steps.caller import progress
 from provision.cluster.survey.interfaces import addresses_of, parse_ip
 from provision.cluster.survey.look import look, look_at_machines
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.survey.network import data_path_port
 from provision.errors import MachineError, ProvisionError, UsageError
-from provision.machines.driver import Progress
 from provision.notices import Notice
 from provision.transport.session import Request, Sessions
 
@@ -167,19 +167,17 @@ def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
         yield Change("configure", name, details)
 
 
-def protect(cluster: Cluster, sessions: Sessions, progress: Progress) -> None:
+def protect(cluster: Cluster, sessions: Sessions) -> None:
     """Like ``apply``, and give each server the default rules. Docker has to be installed.
 
     Only `up` calls this, so that no other command undoes ``-e cluster_restrict_ports=false``.
     """
     if cluster.declaration.servers or _switch(cluster):
         survey = look(cluster, sessions, parts=["engine", "network"])
-        _update(cluster, sessions, progress, survey, protects_servers=True)
+        _update(cluster, sessions, survey, protects_servers=True)
 
 
-def apply(
-    cluster: Cluster, sessions: Sessions, progress: Progress, survey: Survey | None = None
-) -> None:
+def apply(cluster: Cluster, sessions: Sessions, survey: Survey | None = None) -> None:
     """Bring the rules of all nodes that answer in line with the settings and the declared nodes.
 
     Parameters:
@@ -192,16 +190,11 @@ def apply(
     if survey is not None and not _present(survey) and not _switch(cluster):
         return
     current = _look_again(cluster, sessions, survey or Survey())
-    _update(cluster, sessions, progress, current, protects_servers=False)
+    _update(cluster, sessions, current, protects_servers=False)
 
 
 def _update(
-    cluster: Cluster,
-    sessions: Sessions,
-    progress: Progress,
-    survey: Survey,
-    *,
-    protects_servers: bool,
+    cluster: Cluster, sessions: Sessions, survey: Survey, *, protects_servers: bool
 ) -> None:
     outdated = _outdated(cluster, survey, protects_servers=protects_servers)
     view = cluster.view(sessions)
@@ -238,9 +231,7 @@ def _summary(loaded: Sequence[Rules]) -> str:
     return f"UDP {loaded[0].vxlan} is restricted to the cluster's nodes"
 
 
-def remove(
-    cluster: Cluster, sessions: Sessions, names: Collection[str], progress: Progress
-) -> None:
+def remove(cluster: Cluster, sessions: Sessions, names: Collection[str]) -> None:
     """Remove the rules from servers that leave the cluster. A failure is only a warning."""
     view = cluster.view(sessions)
     nodes = [node for node in view.nodes if node.name in names]
@@ -255,11 +246,11 @@ def remove(
         )
 
 
-def follow_removal(cluster: Cluster, sessions: Sessions, progress: Progress) -> None:
+def follow_removal(cluster: Cluster, sessions: Sessions) -> None:
     """Close the ports to nodes that have left. A failure is only a warning."""
     try:
         survey = look_at_machines(cluster, sessions, parts=["network"], disks=())
-        apply(cluster, sessions, progress, survey)
+        apply(cluster, sessions, survey)
     except ProvisionError as error:
         progress(
             "", Notice.warning(f"{error.message}; run `provision up` to update the port rules")

@@ -12,6 +12,7 @@ from provision.cluster.credentials import docker_tls
 from provision.cluster.model.changes import Change
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
+from provision.cluster.steps.caller import changed, progress
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.operation import PRECHECK_TIMEOUT, Operation
 from provision.cluster.steps.step import Step
@@ -28,7 +29,6 @@ from provision.machines.driver import (
     Machine,
     MachineSpec,
     MachineState,
-    Progress,
     ResizingDriver,
     require_memory,
 )
@@ -135,7 +135,7 @@ def refuse_too_little_memory(spec: MachineSpec, survey: Survey, used: int) -> No
     require_memory(spec, max(used, reserved))
 
 
-def apply(cluster: Cluster, names: Collection[str], progress: Progress) -> None:
+def apply(cluster: Cluster, names: Collection[str]) -> None:
     """Give machines their declared size in place. A plain VM stops, and `up` then starts it."""
     if driver := resizing_driver(cluster):
         for name in names:
@@ -160,7 +160,8 @@ class Resize(Step[Operation]):
         operation.progress(f"{self.node}: shutting down")
         operation.sessions.reset(cluster.target(self.node))
         cluster.driver.stop(cluster.spec, self.node)
-        apply(cluster, [self.node], lambda machine, line: None)
+        with changed(progress=lambda machine, line: None):
+            apply(cluster, [self.node])
         operation.progress(f"{self.node}: starting with its new size")
         cluster.start_machine(self.node)
         cluster.save()

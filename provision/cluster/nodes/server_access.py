@@ -9,11 +9,11 @@ from provision.access.view import Node
 from provision.agent.cluster import engine_port, granted_keys
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials.grants import Grants
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.playbooks import run_playbooks
 from provision.cluster.survey.model import NodeSurvey
 from provision.errors import MachineError, ProvisionError
 from provision.machines import host_keys, ssh_files, ssh_login
-from provision.machines.driver import Progress
 from provision.machines.ssh_greeting import fingerprint
 from provision.notices import Notice
 from provision.transport.session import Sessions
@@ -23,12 +23,7 @@ _AGAIN = "fix the cause, then run the same command again"
 
 
 def remove_granted_keys(
-    cluster: Cluster,
-    sessions: Sessions,
-    names: Collection[str],
-    progress: Progress,
-    *,
-    keep: Collection[str] = (),
+    cluster: Cluster, sessions: Sessions, names: Collection[str], *, keep: Collection[str] = ()
 ) -> None:
     """Remove granted SSH keys from nodes, except the one with which this workspace logs in.
 
@@ -58,12 +53,7 @@ def remove_granted_keys(
 
 
 def restore_docker(
-    cluster: Cluster,
-    sessions: Sessions,
-    nodes: Sequence[NodeSurvey],
-    progress: Progress,
-    *,
-    in_swarm: Collection[str],
+    cluster: Cluster, sessions: Sessions, nodes: Sequence[NodeSurvey], *, in_swarm: Collection[str]
 ) -> None:
     """Restore Docker's configuration, and close its port. Only idle Engines restart.
 

@@ -20,7 +20,6 @@ from provision.cluster.swarm import departure as swarm_departure
 from provision.cluster.swarm import overlay_repair
 from provision.cluster.swarm.drain import apply_availability, drain, look_at
 from provision.errors import MachineError
-from provision.machines.driver import Progress
 from provision.notices import Notice
 from provision.terminal import clean
 
@@ -263,7 +262,8 @@ class UpdateRemaining(NodeStep):
 
     def run(self, operation: Operation, /) -> None:
         pins.release(operation, wait=0)  # An interrupted replacement may have pinned services.
-        port_restriction.follow_removal(operation.cluster, operation.sessions, named(operation))
+        with operation.as_plain_lines():
+            port_restriction.follow_removal(operation.cluster, operation.sessions)
         update_consul(operation)
 
 
@@ -280,8 +280,3 @@ def update_consul(operation: Operation) -> None:
         return
     operation.play("consul")
     operation.progress("updated Consul's configuration and tokens")
-
-
-def named(operation: Operation) -> Progress:
-    """Return the operation's progress in the form that takes a machine's name."""
-    return lambda name, line: operation.progress(f"{name}: {line}" if name else line)

@@ -1,20 +1,17 @@
 """Play playbooks/rehearsal/imitation.yml on the machines of a cluster."""
 
-from collections.abc import Sequence
 from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import description
 from provision.cluster.rehearsal import logins, network, network_exceptions
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.playbooks import run_playbooks
 from provision.inventory.rehearsal import Rehearsal
-from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
 
-def imitate(
-    cluster: Cluster, sessions: SessionPool, subscribers: Sequence[Subscriber] = ()
-) -> None:
+def imitate(cluster: Cluster, sessions: SessionPool) -> None:
     """Give each machine the login, the names and the addresses of its server.
 
     Parameters:
@@ -33,7 +30,7 @@ def imitate(
         cluster,
         ["rehearsal/imitation"],
         sessions=sessions,
-        subscribers=subscribers,
+        subscribers=current().subscribers,
         limit=list(variables),
         inventory=inventory,
     )

@@ -9,10 +9,10 @@ from dataclasses import replace
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import description, passwords, source
 from provision.cluster.rehearsal import network, network_exceptions
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.playbooks import run_playbooks
 from provision.inventory.rehearsal import Rehearsal, Server
 from provision.paths import is_missing
-from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
 CLOSED = (
@@ -73,7 +73,7 @@ def apart_from(cluster: Cluster, servers: Sequence[Server]) -> Rehearsal:
     return Rehearsal(cluster.store.directory, tuple(remaining))
 
 
-def close(cluster: Cluster, sessions: SessionPool, subscribers: Sequence[Subscriber] = ()) -> None:
+def close(cluster: Cluster, sessions: SessionPool) -> None:
     """Lead the names of nodes to their machines, and close everything else of the servers.
 
     Raises:
@@ -102,7 +102,7 @@ def close(cluster: Cluster, sessions: SessionPool, subscribers: Sequence[Subscri
         cluster,
         ["rehearsal/guard"],
         sessions=sessions,
-        subscribers=subscribers,
+        subscribers=current().subscribers,
         limit=list(addresses),
         inventory=inventory,
     )

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from provision.cluster.model.changes import Effect
 from provision.errors import UsageError
@@ -19,6 +20,8 @@ class Consent:
             terminal.
         option: the option that sets ``yes``.
         show_effect: gets the effects in place of ``show``.
+        show_plan: gets a cluster's name and the ``UpPlan`` that needs approval, before the
+            question. It may raise an error to refuse the plan.
     """
 
     yes: bool = False
@@ -27,6 +30,7 @@ class Consent:
     prompt: Callable[[str], object] | None = None
     option: str = "--yes"
     show_effect: Callable[[Effect], object] | None = None
+    show_plan: Callable[[str, Any], object] = lambda name, plan: None
 
     def announce(self, effects: Sequence[Effect]) -> None:
         """Show effects without asking."""

@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -13,12 +13,11 @@ from provision.cluster.cluster import Cluster, call_module
 from provision.cluster.credentials import consul_tls
 from provision.cluster.node_variables import require_readable, setting
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import changed, current
 from provision.cluster.steps.playbooks import run_playbooks
 from provision.errors import MachineError
-from provision.machines.driver import Progress
 from provision.notices import Notice
-from provision.report.command_output import CommandOutput, PhaseOutput
-from provision.runner.events import Subscriber
+from provision.report.command_output import PhaseOutput
 from provision.transport.pool import SessionPool
 from provision.verify.checks import registered
 from provision.verify.checks.base import Check
@@ -55,18 +54,12 @@ class Operation:
     """A command that works on a cluster. Its steps run on this.
 
     Parameters:
-        progress: shows a line of progress.
-        subscribers: receive the events of playbooks.
-        machine_progress: shows a line about one machine, or with "" about the cluster.
-        output: shows headings and phases.
+        progress: shows a line about the cluster; by default, to the present caller.
     """
 
     cluster: Cluster
     sessions: SessionPool
-    progress: Callable[[str], None]
-    subscribers: Sequence[Subscriber] = ()
-    machine_progress: Progress = field(default=lambda machine, line: None, kw_only=True)
-    output: CommandOutput = field(default_factory=CommandOutput, kw_only=True)
+    progress: Callable[[str], None] = field(default_factory=lambda: partial(current().progress, ""))
 
     subject: ClassVar[str] = "the cluster"
     """The system that the operation works on, as named in messages."""
@@ -77,14 +70,7 @@ class Operation:
     @classmethod
     @contextmanager
     def open(
-        cls,
-        workspace: Path,
-        name: str,
-        *,
-        progress: Callable[[str], None],
-        subscribers: Sequence[Subscriber] = (),
-        complete: bool = True,
-        exclusive: bool = True,
+        cls, workspace: Path, name: str, *, complete: bool = True, exclusive: bool = True
     ) -> Iterator[Self]:
         """Open a cluster for an operation.
 
@@ -110,16 +96,19 @@ class Operation:
                 require_readable(cluster)
                 ownership.require_owner(cluster, sessions)
                 consul_tls.ensure(cluster)
-            yield cls(cluster, sessions, progress, subscribers)
+            yield cls(cluster, sessions)
 
-    def reporting_to(self, progress: Progress, subscribers: Sequence[Subscriber]) -> Self:
-        """Return this operation with other receivers of its progress and its events."""
-        return replace(
-            self, progress=partial(progress, ""), machine_progress=progress, subscribers=subscribers
+    @contextmanager
+    def shown_in(self, phase: PhaseOutput) -> Iterator[Self]:
+        """Show lines and playbooks in a phase, and yield this operation for use in the block."""
+        with changed(progress=phase.progress, subscribers=[phase]):
+            yield replace(self, progress=partial(phase.progress, ""))
+
+    def as_plain_lines(self) -> AbstractContextManager[None]:
+        """Show the block's lines about machines as this operation's, each after the name."""
+        return changed(
+            progress=lambda name, line: self.progress(f"{name}: {line}" if name else line)
         )
-
-    def shown_in(self, phase: PhaseOutput) -> Self:
-        return self.reporting_to(phase.progress, [phase])
 
     @property
     def view(self) -> ClusterView:
@@ -138,7 +127,7 @@ class Operation:
             self.cluster,
             [playbook],
             sessions=self.sessions,
-            subscribers=self.subscribers,
+            subscribers=current().subscribers,
             variables=variables,
             limit=limit,
         )

@@ -18,13 +18,13 @@ from provision.agent.cluster.survey.owner import MARK
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.each_machine import raise_failures
+from provision.cluster.steps.caller import progress
 from provision.cluster.survey import owner
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.owner import FOUND, OWN, Mark
 from provision.cluster.survey.software import is_consul_unused
 from provision.errors import MachineError
-from provision.machines.driver import Progress
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
 from provision.transport.pool import SessionPool
@@ -120,7 +120,7 @@ def record_forming(cluster: Cluster, sessions: Sessions, parts: Sequence[str]) -
         )
 
 
-def release_server(cluster: Cluster, name: str, progress: Progress) -> None:
+def release_server(cluster: Cluster, name: str) -> None:
     """Remove the mark from a node that leaves the cluster, if it is an existing server."""
     if cluster.declaration.node(name).is_server and name in cluster.endpoints:
         with SessionPool() as sessions:

@@ -5,6 +5,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any
 
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.report.command_output import PhaseOutput
@@ -59,9 +60,10 @@ class Phases(ExitStack):
         return step.run(context)
 
     def _run_in(self, phase: Phase, step: Step[Operation], operation: Operation) -> Any:
-        shown = self._shown or self.enter_context(operation.output.phase(phase.title))
+        shown = self._shown or self.enter_context(current().output.phase(phase.title))
         self._shown = shown
-        value = step.run(operation.shown_in(shown))
+        with operation.shown_in(shown) as inside:
+            value = step.run(inside)
         if step is phase.steps[-1]:
             shown.result = (value or "") if phase.result is None else phase.result
             if phase.counts_changes:

@@ -102,11 +102,10 @@ class Step[Context](ABC):
 
 
 class CheckableStep[Context](Step[Context]):
-    """A step that finds out itself what it changes. A dry run shows that, not its description."""
+    """A step that finds out itself what it changes. A dry run shows that, not its description.
 
-    @abstractmethod
-    def run(self, context: Context, /, *, check: bool = False) -> Any:
-        """Do it, or change nothing with ``check``."""
+    So a dry run calls ``run``, which must change nothing if ``current().check`` is set.
+    """
 
 
 @dataclass(frozen=True)

@@ -6,6 +6,7 @@ from contextlib import suppress
 from provision.access.swarm_reader import SwarmReader
 from provision.access.view import Finding, NoAnswer, Node
 from provision.agent.cluster import trial_container as trial
+from provision.cluster.steps.caller import changed
 from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError
 from provision.notices import Notice
@@ -99,10 +100,9 @@ def _failures(operation: Operation, node: Node) -> dict[str, str]:
     try:
         failures = try_container(operation.view, node)
         if trial.IMAGE in failures:
-            with suppress(MachineError):  # The next attempt reports the missing image.
-                operation.reporting_to(lambda name, line: None, ()).play(
-                    "verify", limit=[node.name]
-                )
+            # The next attempt reports the missing image.
+            with suppress(MachineError), changed(subscribers=()):
+                operation.play("verify", limit=[node.name])
             failures = try_container(operation.view, node)
     except NoAnswer as error:
         return {trial.START: error.finding.reason}

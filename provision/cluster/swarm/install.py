@@ -4,6 +4,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from provision.cluster.steps import late_lock
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.steps.playbooks import run_playbooks
 from provision.cluster.survey.restart import (
@@ -55,7 +56,7 @@ def configure(
     Parameters:
         names: the nodes; all by default.
         wait: the same as for ``out_of_service``.
-        subscribers: get the playbook's events, besides those of the operation.
+        subscribers: get the playbook's events, besides the caller's.
 
     Raises:
         MachineError: the playbook or a restart failed. Run the same command again to continue.
@@ -68,7 +69,7 @@ def configure(
         operation.cluster,
         [playbook],
         sessions=operation.sessions,
-        subscribers=[*operation.subscribers, *subscribers, outdated],
+        subscribers=[*current().subscribers, *subscribers, outdated],
         variables={**(variables or {}), "docker_restart": False, "docker_write_later": may_restart},
         limit=names,
     )

@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
 from provision import hostport
-from provision.access.homes import Homes, replicas
+from provision.access.homes import Homes
 from provision.access.swarm import members, swarm_of
 from provision.access.swarm_reader import SwarmReader
 from provision.access.view import Node
@@ -21,6 +21,7 @@ from provision.cluster.swarm.backup import About
 from provision.cluster.swarm.credentials import swarm_settings
 from provision.cluster.swarm.recovery_steps import forget, remove_members
 from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root
+from provision.docker_types import replicas
 from provision.errors import MachineError
 from provision.verify.checks import swarm
 

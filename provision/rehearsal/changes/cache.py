@@ -18,7 +18,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.commands import snapshot
 from provision.cluster.commands.down import down
 from provision.cluster.connections.each_machine import on_each_machine, raise_failures
-from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.caller import consenting
 from provision.errors import ProvisionError
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
@@ -74,7 +74,8 @@ class Entry:
         return restored
 
     def _restored(self, replacements: Sequence[tuple[str, str]]) -> Record | None:
-        snapshot.restore(self.store.root, self.store.name, _SNAPSHOT, consent=Consent(True))
+        with consenting(yes=True):
+            snapshot.restore(self.store.root, self.store.name, _SNAPSHOT)
         saved = Record.read(self.record_file)
         booted = record.take(Cluster.open(self.store.root, self.store.name), replacements)
         if differences := _changed_by_boot(saved, booted):
@@ -175,7 +176,7 @@ def _built_at(folder: Path) -> float:
 
 def _remove_cluster(store: ClusterStore) -> None:
     if store.directory.exists():
-        down(store.root, store.name, progress=lambda machine, line: None)
+        down(store.root, store.name)
 
 
 def _changed_by_boot(saved: Record, booted: Mapping[str, MachineRecord]) -> list[str]:

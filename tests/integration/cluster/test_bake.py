@@ -122,7 +122,7 @@ def runs(
         image = _image(engine, runs[0])
     finally:
         for run in runs:
-            down(workspace, run.name, progress=lambda machine, line: None)
+            down(workspace, run.name)
     baked_image.remove(engine, [image])
 
 
@@ -197,7 +197,7 @@ def test_a_ci_job_finds_the_images_that_an_earlier_one_has_saved(
     loaded = subprocess.run([script, "load", file], capture_output=True, text=True, check=True)
     file.unlink()
     assert base in loaded.stdout
-    assert bake("bookworm", VARIABLES, progress=lambda *_: None) == Baked(image, is_new=False)
+    assert bake("bookworm", VARIABLES) == Baked(image, is_new=False)
 
 
 def test_nodes_from_the_image_have_different_identities(engine: Engine, runs: list[Run]) -> None:
@@ -250,7 +250,7 @@ def test_the_image_contains_no_identity_secret_or_log_of_a_node(engine: Engine, 
 
 
 def test_an_image_in_use_is_reused_and_cannot_be_removed(engine: Engine, image: str) -> None:
-    baked = bake("bookworm", VARIABLES, progress=lambda machine, line: None)
+    baked = bake("bookworm", VARIABLES)
     assert baked == Baked(image, is_new=False)
     with pytest.raises(UsageError, match="is used by machines"):
         baked_image.remove(engine, [image])
@@ -270,4 +270,4 @@ def test_a_failed_installation_reports_its_task_and_removes_its_node(
         containers = engine.client.containers.list(all=True, filters={"name": "test-bake-c"})
         assert containers == []
     finally:
-        down(tmp_path, run.name, progress=lambda machine, line: None)
+        down(tmp_path, run.name)

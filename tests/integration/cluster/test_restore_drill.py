@@ -115,7 +115,7 @@ def site(tmp_path_factory):
         finally:
             outside.shutdown()
             for name in ClusterStore.names(drills):
-                down(drills, name, progress=lambda machine, line: None)
+                down(drills, name)
 
 
 def test_the_originals_services_reach_this_machine(site):

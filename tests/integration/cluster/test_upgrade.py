@@ -23,7 +23,7 @@ from tests import forked
 from tests.data_keepers import IMPORT_IMAGE, create_writer, lines_written, volume_file
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import provision
-from tests.integration.conftest import image_with_docker, print_progress
+from tests.integration.conftest import image_with_docker
 from tests.progress import NOT_RUN
 from tests.stored import recordings
 from tests.stored.recordings import DATA, KEY, SECRET, STACK, STORE_DATA, VALUE, VERSIONS
@@ -99,7 +99,7 @@ def node_image() -> str:
     software = Software.parse(baked_image.contents(Engine({}), image) or "")
     if software.consul.source == software.docker.source == "distribution":
         return image
-    return bake("bookworm", PACKAGES, progress=print_progress).image
+    return bake("bookworm", PACKAGES).image
 
 
 def assert_works_with_its_data(lab: CommandLine) -> None:

@@ -21,7 +21,7 @@ def aged(pem, keys, days_left):
 
 
 def age_swarm(cluster, numbers, days_left=-10):
-    with Operation.open(cluster.state.parents[1], cluster.cluster, progress=print) as operation:
+    with Operation.open(cluster.state.parents[1], cluster.cluster) as operation:
         keys = renewal.signing_keys(operation, operation.view.managers[0])
     for number in numbers:
         text = aged(cluster.sh(number, f"cat {SWARM_CERTIFICATE}"), keys, days_left)

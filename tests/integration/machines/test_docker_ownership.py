@@ -61,7 +61,7 @@ def test_commands_refuse_a_cluster_of_the_same_name_in_another_workspace(
         lambda: driver.destroy(other_cluster, spec.name),
         lambda: driver.cleanup(other_cluster),
         lambda: driver.subnet(other_cluster),
-        lambda: down(other_workspace, store.name, progress=ignore_progress),
+        lambda: down(other_workspace, store.name),
         lambda: up(other_workspace, store.name, {"nodes": 1}, driver="docker", install=False),
     ):
         with pytest.raises(UsageError, match=f"another workspace: {cluster.workspace}"):
@@ -82,14 +82,14 @@ def test_down_finds_a_cluster_by_its_labels_when_the_state_is_lost(
     fresh_lab.driver.create(cluster, spec, ignore_progress)
     if lost == "directory":
         store.remove()
-    assert down(cluster.workspace, store.name, progress=ignore_progress) == [spec.name]
+    assert down(cluster.workspace, store.name) == [spec.name]
     label: dict[str, Any] = {"label": f"provision.cluster={store.name}"}
     assert engine.containers.list(all=True, filters=label) == []
     assert engine.volumes.list(filters=label) == []
     assert engine.networks.list(filters=label) == []
     assert not store.directory.exists()
     with pytest.raises(UsageError, match="there is no cluster"):
-        down(cluster.workspace, store.name, progress=ignore_progress)
+        down(cluster.workspace, store.name)
     assert not store.directory.exists()
 
 

@@ -3,6 +3,7 @@
 import pytest
 
 from provision import api
+from provision.cluster.steps.caller import progress
 from provision.commands.verify import Verified
 from provision.commands.worker import Finished
 from provision.machines.driver import Endpoint
@@ -35,8 +36,8 @@ def test_a_play_that_never_starts_raises_its_own_error(cluster, tmp_path):
 
 
 def test_the_notices_of_a_failed_bootstrap_are_kept(cluster, monkeypatch):
-    def bootstrap(*arguments, output):
-        output.progress("lab-node-1", api.Notice.warning("slow disk"))
+    def bootstrap(*arguments):
+        progress("lab-node-1", api.Notice.warning("slow disk"))
         announce(api.Notice.note("other user"))
         raise TimeoutError
 

@@ -8,12 +8,14 @@ import pytest
 
 from provision.cli.app import run
 from provision.cluster.commands.sharing.exporting import export
-from provision.cluster.executor import caller, execution, unfinished
+from provision.cluster.executor import execution, unfinished
 from provision.cluster.executor.approval import carry_out
 from provision.cluster.model.changes import Effect
+from provision.cluster.steps import caller
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.step import Reach
 from provision.errors import UsageError
+from provision.threads import ThreadPool
 from tests.dry_runs import CHANGING, COMMANDS, EXEMPT
 from tests.unit.cli.test_other_project import create
 from tests.unit.function_steps import FunctionStep
@@ -116,6 +118,13 @@ def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
         change(plan)
     change(plan)
     assert events == ["1. nest", True]
+
+
+def test_workers_inherit_a_dry_run_and_no_block_can_end_it():
+    with caller.calling(caller.Caller(check=True)), caller.showing(), ThreadPool(1) as pool:
+        assert pool.submit(caller.current).result().check
+        with pytest.raises(TypeError):
+            caller.changed(check=False)
 
 
 def test_a_loss_needs_consent_with_and_without_a_terminal():

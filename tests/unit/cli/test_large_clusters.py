@@ -12,10 +12,10 @@ from provision.access.view import Finding
 from provision.cli.app import run
 from provision.cluster.commands.status import CheckStatus, NodeStatus, Status
 from provision.cluster.connections.each_machine import raise_failures
+from provision.cluster.steps.caller import showing
 from provision.cluster.up import Up
 from provision.errors import MachineError
 from provision.machines.driver import Endpoint
-from provision.report.command_output import CommandOutput
 from provision.runner import events
 from provision.verify.results import CheckResult
 from provision.verify.run import Verdict
@@ -158,8 +158,8 @@ def test_up_shows_the_same_error_of_all_machines_once(command: Command) -> None:
 
 
 def test_bootstrap_shows_a_message_and_a_failed_task_of_all_nodes_once(command: Command) -> None:
-    def bootstrap(*arguments: Any, output: CommandOutput, **options: Any) -> None:
-        with output.phase("Swarm") as phase:
+    def bootstrap(*arguments: Any, **options: Any) -> None:
+        with showing() as output, output.phase("Swarm") as phase:
             phase(events.PlayStarted(name="Swarm", hosts=NAMES))
             for task, status in enumerate((events.Status.OK, events.Status.FAILED)):
                 phase(events.TaskStarted(task_id=task, path="Join", module="debug", hosts=NAMES))

@@ -33,7 +33,7 @@ def test_an_imported_cluster_is_not_removed_without_confirmation(tmp_path: Path)
         raise UsageError("not confirmed")
 
     with pytest.raises(UsageError, match="not confirmed"):
-        down(tmp_path, "lab", accept=refuse, progress=lambda machine, what: None)
+        down(tmp_path, "lab", accept=refuse)
     assert store.imported.exists()
-    down(tmp_path, "lab", progress=lambda machine, what: None)
+    down(tmp_path, "lab")
     assert not store.imported.exists()

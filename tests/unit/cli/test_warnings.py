@@ -7,6 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from provision.cli.machine import create as machine_create
+from provision.cluster.steps.caller import progress
 from provision.invocation.invocation import Invocation
 
 
@@ -17,7 +18,7 @@ def test_a_warning_names_the_selected_cluster(capsys: pytest.CaptureFixture[str]
 
 
 def test_a_warning_about_a_machine_names_its_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
-    def create(*_: Any, progress: Any, **__: Any) -> Any:
+    def create(*_: Any) -> Any:
         progress("", "warning: run `provision up`")
         return SimpleNamespace(name="m")
 

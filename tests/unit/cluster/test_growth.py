@@ -37,5 +37,5 @@ def test_unchanged_machines_are_saved_once(tmp_path: Path) -> None:
         machines=lambda _: [], create=lambda _, spec, progress: cluster.endpoints[spec.name]
     )
     with patch.object(Cluster, "save") as save:
-        create_missing(cluster, cluster.declaration.specs(), lambda machine, line: None)
+        create_missing(cluster, cluster.declaration.specs())
     assert save.call_count == 1

@@ -25,7 +25,10 @@ def request_of(line):
 def test_the_defaults_of_requests_are_those_of_the_options():
     assert request_of("") == PlayRequest()
     values = up.command.make_context("up", []).params
-    assert UpOptions(**{name: values[name] for name in values.keys() - {"html"}}) == UpOptions()
+    assert (
+        UpOptions(**{name: values[name] for name in values.keys() - {"html", "check"}})
+        == UpOptions()
+    )
     names = {option.name for option in play.command.params if option.expose_value}
     assert names < {field.name for field in fields(PlayRequest)}
 

@@ -35,7 +35,7 @@ def test_a_syntax_line_needs_no_registry(lab, monkeypatch, on_manager, text, is_
     def offline():
         raise EngineError("", 500, "dial tcp: lookup registry: no such host")
 
-    monkeypatch.setattr(builds, "_local_builder", lambda manager, _: manager)
+    monkeypatch.setattr(builds, "_local_builder", lambda manager: manager)
     monkeypatch.setattr(builds, "_temporary_name", lambda _: nullcontext("temporary:1"))
     monkeypatch.setattr("provision.stacks.steps.images.push_missing_layers", send)
     monkeypatch.setattr(builds, "_has_buildkit", lambda _: True)

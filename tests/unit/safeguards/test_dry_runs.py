@@ -14,9 +14,9 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.executor.caller import Caller, calling
 from provision.cluster.model.changes import Change
 from provision.cluster.project import project_folders, project_roles, workspace
+from provision.cluster.steps.caller import Caller, calling
 from provision.cluster.survey import versions
 from provision.cluster.survey.network_check import MTU_VARIABLE
 from provision.errors import UsageError
@@ -489,7 +489,7 @@ def test_missing_certificates_are_issued_only_after_the_approval(lab):
 
 def test_a_stack_command_obeys_the_dry_run_of_its_caller(lab):
     with untouched(lab), calling(Caller(check=True)):
-        assert remove_stack(Cluster.open(lab.store.root, "lab"), "shop", lambda line: None)
+        assert remove_stack(Cluster.open(lab.store.root, "lab"), "shop")
 
 
 def test_the_dry_run_of_up_shows_its_plan_in_place_of_numbered_steps(lab):

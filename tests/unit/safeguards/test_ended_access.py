@@ -13,7 +13,6 @@ from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
 from provision.machines import host_keys, ssh_login
 from provision.machines.ssh_greeting import fingerprint
-from provision.report.command_output import CommandOutput
 
 KEYS = "root/.ssh/authorized_keys"
 OWN_LINES = "ssh-ed25519 AAAA owner\n", "ssh-ed25519 BBBB added later\n"
@@ -179,7 +178,7 @@ def test_restored_machines_get_the_present_grants(form, tmp_path, before, after,
     for line in after:
         lab.run(f"cluster {line}")
     lab.events.clear()
-    apply_present_grants(lab.store.root, "lab", saved, CommandOutput())
+    apply_present_grants(lab.store.root, "lab", saved)
     assert list(dict.fromkeys(event.split()[1] for event in lab.seen("^play"))) == plays
     assert bool(lab.seen("rotate Consul")) == bool(lab.seen("rotate_worker_token")) == rotates
 

@@ -24,7 +24,7 @@ def push(lab, monkeypatch):
     """Return a function that runs `image push`. The simulator has no streams, and no client."""
 
     def run(content, options=""):
-        def send(source, targets, progress):
+        def send(source, targets):
             for node, _ in targets:
                 lab.machines[node].images["web:1"] = content
                 lab.machines[node].untagged.append(content)

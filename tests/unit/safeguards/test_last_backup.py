@@ -11,6 +11,7 @@ import pytest
 
 from provision.agent.docker import service_state
 from provision.cluster.nodes.data.last_backup import LastBackup, publish, record
+from provision.cluster.steps.caller import Caller, calling
 from provision.cluster.steps.operation import Operation
 from provision.data.restic import Repository, RepositoryError, needs_creation
 from provision.resources import resource
@@ -21,7 +22,10 @@ FILE = "var/lib/provision/last-backup"
 
 @pytest.fixture
 def operation(lab):
-    with Operation.open(Path(os.environ["PROVISION_DIR"]), "lab", progress=print) as operation:
+    with (
+        calling(Caller(progress=print)),
+        Operation.open(Path(os.environ["PROVISION_DIR"]), "lab") as operation,
+    ):
         yield operation
 
 

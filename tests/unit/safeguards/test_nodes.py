@@ -2,14 +2,13 @@
 
 import pytest
 
-from provision.cluster.commands.change import Target
 from provision.cluster.commands.node import remove
 from provision.cluster.commands.replace import replace
 from provision.cluster.model.quorum import Quorum
+from provision.cluster.steps.caller import Caller, calling
 from provision.cluster.steps.consent import Consent
 from provision.docker_types import constraints
 from provision.errors import UsageError
-from provision.report.command_output import CommandOutput
 from tests.simulator.lab import DB
 from tests.simulator.swarm import refusal
 
@@ -164,21 +163,11 @@ def test_the_copy_stays_until_the_new_machine_has_all_of_it(shop):
 
 
 def test_programs_lose_no_data_unless_they_approve_it(shop):
-    with shop.unchanged():
-        target = Target(shop.store.root, "lab", CommandOutput())
+    with shop.unchanged(), calling(Caller(consent=Consent(yes=True))):
         with pytest.raises(UsageError, match="volume data"):
-            remove(target, "2", Consent(yes=True), force=False, wait=20)
-        losses = []
+            remove(shop.store, "2", force=False, wait=20)
         with pytest.raises(UsageError, match="volume data"):
-            replace(
-                shop.store.root,
-                "lab",
-                "2",
-                output=CommandOutput(),
-                copy=False,
-                approve=losses.extend,
-            )
-    assert "volume data" in losses[0]
+            replace(shop.store.root, "lab", "2", copy=False)
 
 
 def test_no_node_is_replaced_while_the_services_are_unknown(shop):

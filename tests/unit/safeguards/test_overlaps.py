@@ -386,7 +386,7 @@ def test_an_imported_workspace_leaves_a_node_alone_that_was_removed_meanwhile(la
 @pytest.mark.parametrize("has_leader", [True, False])
 def test_work_on_the_engines_is_locked_but_needs_no_quorum(lab, has_leader):
     lab.swarm.has_leader = has_leader
-    with nodes_locked(Cluster.open(lab.store.root, "lab"), print):
+    with nodes_locked(Cluster.open(lab.store.root, "lab")):
         assert bool(lab.swarm.names("configs")) == has_leader
     assert lab.swarm.names("configs") == []
 

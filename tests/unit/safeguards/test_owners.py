@@ -7,9 +7,9 @@ import pytest
 
 from provision.agent.cluster.survey.owner import MARK
 from provision.cluster.cluster import Cluster
-from provision.cluster.executor.caller import Caller, calling
 from provision.cluster.executor.other_project import Named, OtherProject
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import Caller, calling
 from provision.cluster.steps.consent import Consent
 from provision.cluster.swarm import autolock
 from provision.cluster.up import up
@@ -165,7 +165,7 @@ def test_another_project_deletes_neither_backups_nor_nodes(lab, repository, monk
     monkeypatch.setattr(OtherProject, "of", lambda store: other)
     lab.refuse("cluster backup --keep-last 1", "belongs to the project")
     with (
-        calling(Caller(Named(lab.store))),
+        calling(Caller(selection=Named(lab.store))),
         pytest.raises(UsageError, match="belongs to the project"),
     ):
         up(lab.store.root, "lab", {"nodes": 2}, driver=None, consent=Consent(yes=True))

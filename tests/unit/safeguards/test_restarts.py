@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from provision.cluster.commands.consul import restore_in_rebuild
+from provision.cluster.steps.caller import Caller, calling
 from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.swarm import install, restart
@@ -21,7 +22,7 @@ def restart_docker(lab, *numbers):
         for name in lab.events[-1].split()[-1].split(","):
             lab.machines[name].restart_engine()
 
-    with Operation.open(lab.store.root, "lab", progress=print) as operation, lab.at("play", play):
+    with Operation.open(lab.store.root, "lab") as operation, lab.at("play", play):
         install.restart_engines(operation, [lab[n].name for n in numbers], "docker", wait=20)
 
 
@@ -87,7 +88,7 @@ def test_without_force_no_task_stops_for_lack_of_room(lab):
     )
     lab.create_service("slow")
     lab.running("slow")[0].stop_seconds = 1000
-    with Operation.open(lab.store.root, "lab", progress=print) as operation:
+    with Operation.open(lab.store.root, "lab") as operation:
         for node, reason in (("1", "no other node can run"), ("3", "not all its tasks")):
             with (
                 pytest.raises(MachineError, match=reason),
@@ -169,7 +170,7 @@ def test_a_restored_swarm_starts_each_service_with_its_data(shop):
 
 def test_a_locked_backup_of_the_swarm_is_refused(lab):
     lab[1].write(CERTIFICATE.replace(".crt", ".key"), "ENCRYPTED PRIVATE KEY")
-    with SwarmOperation.open(lab.store.root, "lab", progress=print) as operation:
+    with SwarmOperation.open(lab.store.root, "lab") as operation:
         swarm_backup.save(operation, Path("file"))  # as `swarm backup` did in earlier releases
     lab.refuse("swarm restore file --yes", "autolock")
 
@@ -188,7 +189,7 @@ def test_consul_is_overwritten_only_when_there_is_a_way_back(unformed):
     lab, file = unformed, Path("file")
     lab.form(nodes=1, consul=True)
     first = lab.consul
-    with ConsulOperation.open(lab.store.root, "lab", progress=print) as operation:
+    with ConsulOperation.open(lab.store.root, "lab") as operation:
 
         def refuse(reason):
             with pytest.raises(MachineError, match=reason):
@@ -273,7 +274,10 @@ def test_a_restart_waits_for_a_task_that_has_no_other_node(lab):
         web={"image": "web:1", "deploy": {"placement": {"constraints": ["node.role==manager"]}}}
     )
     lines = []
-    with Operation.open(lab.store.root, "lab", progress=lines.append) as operation:
+    with (
+        calling(Caller(progress=lambda _, line: lines.append(line))),
+        Operation.open(lab.store.root, "lab") as operation,
+    ):
         install.restart_engines(operation, ["lab-node-1"], "docker")
         operation.cluster.use_settings(None, {"docker_restart": False})
         with pytest.raises(MachineError, match="docker_restart is off"):

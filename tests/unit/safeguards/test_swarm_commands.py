@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from provision.cluster.nodes import resize
+from provision.cluster.steps.caller import Caller, calling
 from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm import autolock
 from provision.errors import MachineError
@@ -87,12 +88,13 @@ def test_machines_restart_for_a_new_size_until_a_further_check_fails(lab):
     lab.create_service("plain", "files")
     lab.failing_checks, lines = ["swarm.write"], []
 
-    def progress(line):
+    def progress(machine, line):
         lines.append(line)
         lab.failing_checks += ["swarm.nodes"] * (line == "note: lab-node-3: resized")
 
     with (
-        Operation.open(lab.store.root, "lab", progress=progress) as operation,
+        calling(Caller(progress=progress)),
+        Operation.open(lab.store.root, "lab") as operation,
         pytest.raises(MachineError, match="still unhealthy"),
     ):
         resize.apply_with_restarts(operation, list(lab.machines), new=[], wait=20)

@@ -22,7 +22,7 @@ def wheel(lab, monkeypatch):
     monkeypatch.setenv("TRAEFIK_NETWORK", "shop_default")
     lab.push("web:1", "web")
     lab.deploy(web=WEB)
-    load = Mock(side_effect=lambda cluster, example, progress: lab.push(example.image, "wheel"))
+    load = Mock(side_effect=lambda cluster, example: lab.push(example.image, "wheel"))
     monkeypatch.setattr(examples, "load_image", load)
     return load
 

@@ -71,7 +71,7 @@ def test_a_push_gives_a_node_the_tag_under_which_a_service_runs_the_build(lab):
     lab.deploy(web=WEB)
     del lab[3].images[version := lab.running()[0].image]
     cluster = Cluster.open(lab.store.root, "lab")
-    push(cluster, source_on_managers(cluster, "web:1"), [lab[3].name], print)
+    push(cluster, source_on_managers(cluster, "web:1"), [lab[3].name])
     assert lab[3].images[version] == "own"
 
 

@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from provision.cluster.images.availability import Fault, Resolved
+from provision.cluster.steps.caller import Caller, calling
 from provision.compose.build import Build
 from provision.errors import MachineError, TaskFailed
 from provision.stacks import builds
@@ -91,7 +92,7 @@ def test_a_client_without_buildx_leaves_to_a_manager_what_it_would_get_wrong(
 ) -> None:
     monkeypatch.setenv("HELP", help_text)
     monkeypatch.setenv("CODE", code)
-    sources = builds.build_images(Mock(), [build_of(tmp_path, text)], Mock())
+    sources = builds.build_images(Mock(), [build_of(tmp_path, text)])
     assert (capfd.readouterr().out.split(), sources["web:1"].location) == (attempts, location)
     assert tools.node_client.run_build.called == (location == "m")
 
@@ -100,9 +101,10 @@ def test_without_any_buildx_only_a_classic_dockerfile_is_built(tools: Mock, tmp_
     tools.node_client.ensure_buildkit.side_effect = MachineError("no mirror")
     build, lines = build_of(tmp_path, "ARG TARGETARCH"), []
     with pytest.raises(TaskFailed, match=r"needs BuildKit.*no mirror"):
-        builds.build_images(Mock(), [build], print, on_manager=True)
+        builds.build_images(Mock(), [build], on_manager=True)
     build = replace(build, args={"TARGETARCH": "arm64"})
-    builds.build_images(Mock(), [build], lines.append, on_manager=True)
+    with calling(Caller(progress=lambda _, line: lines.append(line))):
+        builds.build_images(Mock(), [build], on_manager=True)
     assert lines[-1].startswith("warning: using the classic builder")
     tools.build_on_engine.assert_called_once()
 
@@ -119,5 +121,5 @@ def test_the_classic_builder_takes_over_if_the_syntax_image_cannot_be_pulled(
     build = build_of(tmp_path, "")
     build.dockerfile.write_text("# syntax=example.com/syntax:1\nFROM base\n")
     with nullcontext() if fault else pytest.raises(TaskFailed, match="BuildKit failed"):
-        builds.build_images(Mock(), [build], Mock(), on_manager=True)
+        builds.build_images(Mock(), [build], on_manager=True)
     assert tools.build_on_engine.called == bool(fault)

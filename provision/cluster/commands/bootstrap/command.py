@@ -14,11 +14,11 @@ from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.node_variables import declared_variables, require_readable
 from provision.cluster.nodes import port_restriction
 from provision.cluster.project.project_file import FILE, ProjectFile
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
 from provision.cluster.survey import network_check
 from provision.errors import UsageError
-from provision.report.command_output import CommandOutput
 
 
 def bootstrap(
@@ -26,7 +26,6 @@ def bootstrap(
     name: str,
     parts: Sequence[str] = ("consul", "swarm"),
     *,
-    output: CommandOutput | None = None,
     declared: Mapping[str, bool | None] | None = None,
     project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
@@ -39,7 +38,6 @@ def bootstrap(
     cluster without Consul gets only a swarm.
 
     Parameters:
-        output: shows the phases.
         declared: new values of the declaration's insecure_consul, autolock and drain_managers; None
             keeps the current value.
         project, variables: as for ``up``.
@@ -50,7 +48,7 @@ def bootstrap(
         MachineError: a port is blocked, a playbook failed, or a check did not pass in time.
     """
     changes: dict[str, Any] = {k: v for k, v in (declared or {}).items() if v is not None}
-    output = output or CommandOutput()
+    check = current().check
 
     def steps(execution: Execution) -> list[Step[Operation]]:
         cluster = execution.cluster
@@ -60,13 +58,13 @@ def bootstrap(
             cluster.require_consul()
         operation = execution.operation(Operation, complete=True)
         declaration = dataclasses.replace(cluster.declaration, **changes)
-        with output.phase("Connections"):
-            snapshot = observe(operation, declaration, parts, check=execution.check)
-        attempt = Attempt(execution.cleanup, execution.check, snapshot.is_new, skip_network_check)
-        in_turn = bool(changes) or execution.check
+        with current().output.phase("Connections"):
+            snapshot = observe(operation, declaration, parts)
+        attempt = Attempt(execution.cleanup, check, snapshot.is_new, skip_network_check)
+        in_turn = bool(changes) or check
         return plan(snapshot, declaration, parts, attempt, in_turn=in_turn)
 
-    execute(workspace, name, steps, progress=output.progress, subscribers=[output], output=output)
+    execute(workspace, name, steps)
 
 
 def require_valid_settings(cluster: Cluster) -> None:

@@ -11,6 +11,7 @@ from provision.cluster import journal
 from provision.cluster.commands.bootstrap import obstacles
 from provision.cluster.commands.bootstrap.plan import BootstrapSnapshot
 from provision.cluster.model.declaration import Declaration
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey.declared_view import with_settings
 from provision.cluster.survey.model import Survey
@@ -23,7 +24,7 @@ from provision.verify.checks.formation import is_consul_unformed
 
 
 def observe(
-    operation: Operation, declaration: Declaration, parts: Sequence[str], *, check: bool
+    operation: Operation, declaration: Declaration, parts: Sequence[str]
 ) -> BootstrapSnapshot:
     """Read the nodes. This needs no quorum, and lists services only if some would be affected."""
     view, store = operation.view, operation.cluster.store
@@ -33,7 +34,7 @@ def observe(
         view, ["dockerd", "consul_agent"] if asks_docker else ["consul_agent"]
     )
     causes = obstacles.find(with_settings(view, operation.cluster), states, parts)
-    if not check:
+    if not current().check:
         obstacles.refuse(causes)
     for cause in causes:
         operation.progress(Notice.warning(f"bootstrap cannot repair this: {cause}"))
@@ -56,7 +57,7 @@ def observe(
             draining = [e.name for e in entries if e.name in drained and e.availability != "drain"]
             # A real run gives agents time to find each other, and announces a restart only then.
             cut_off = network_agents.gossip.findings(view)
-            restarting += [f.node for f in cut_off if f.repair and (f.is_final or check)]
+            restarting += [f.node for f in cut_off if f.repair and (f.is_final or current().check)]
     affects_services = restarting or draining or forwarding_faults
     return BootstrapSnapshot(
         {node.name: state for node, state in states.items()},

@@ -20,6 +20,7 @@ from provision.cluster.nodes import port_restriction
 from provision.cluster.nodes.data import replacement
 from provision.cluster.placement import rejoin
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import CheckableStep
 from provision.cluster.swarm import overlay_repair, recovery_steps, restart
@@ -44,8 +45,8 @@ class BootstrapStep(CheckableStep[Operation]):
     def disturbs(self) -> bool:
         return self.locks
 
-    def run(self, operation: Operation, /, *, check: bool = False) -> None:
-        if self.has_check_mode or not check:
+    def run(self, operation: Operation, /) -> None:
+        if self.has_check_mode or not current().check:
             self.apply(operation)
 
     @abstractmethod
@@ -101,9 +102,9 @@ class CheckNetwork(BootstrapStep):
 
     def apply(self, operation: Operation) -> None:
         if not self.attempt.check:
-            port_restriction.apply(operation.cluster, operation.sessions, operation.output.progress)
+            port_restriction.apply(operation.cluster, operation.sessions)
         is_first = self.attempt.is_new or journal.FIRST_BOOTSTRAP.exists(operation.cluster.store)
-        with operation.output.phase("Network") as output:
+        with current().output.phase("Network") as output:
             is_forming = is_first and "consul" in self.parts
             self.attempt.mtu = forming.try_ports(
                 operation, self.attempt, output, self.parts, is_forming=is_forming
@@ -143,7 +144,7 @@ class Form(BootstrapStep):
 
     def apply(self, operation: Operation) -> None:
         phases = {
-            p: operation.output.phase(p.title(), list_changes=self.attempt.check)
+            p: current().output.phase(p.title(), list_changes=self.attempt.check)
             for p in self.parts
         }
 
@@ -171,8 +172,8 @@ class CopyImages(BootstrapStep):
         return "copy pushed images to new nodes, so that services can run there"
 
     def apply(self, operation: Operation) -> None:
-        with operation.output.phase("Images") as output:
-            images = copy_to_new_nodes(operation.cluster, output.progress)
+        with current().output.phase("Images") as output, operation.shown_in(output):
+            images = copy_to_new_nodes(operation.cluster)
             output.result = f"{', '.join(images)} copied to new nodes" if images else ""
 
 
@@ -184,7 +185,7 @@ class JoinConsul(BootstrapStep):
         return "start Consul on new nodes"
 
     def apply(self, operation: Operation) -> None:
-        with operation.output.phase("Consul", list_changes=self.attempt.check) as output:
+        with current().output.phase("Consul", list_changes=self.attempt.check) as output:
             forming.join_consul(operation, self.attempt, output)
 
 

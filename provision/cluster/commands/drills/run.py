@@ -15,10 +15,10 @@ from provision.cluster.commands.drills import leader_failures, node_failures
 from provision.cluster.commands.drills.choice import Situation
 from provision.cluster.commands.drills.drill import Drill, DrillRun, Moment, Report, leftovers
 from provision.cluster.commands.drills.leaders import observe
-from provision.cluster.executor import caller
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.cluster.node_variables import setting
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import (
     PRECHECK_TIMEOUT,
@@ -31,7 +31,6 @@ from provision.cluster.survey.effects import of_ended_tasks, of_temporary_contai
 from provision.cluster.survey.interruption import of_engine, of_tasks
 from provision.cluster.survey.model import Survey
 from provision.errors import UsageError
-from provision.machines.driver import Progress
 from provision.transport.pool import SessionPool
 
 DRILLS: Mapping[str, Drill] = {
@@ -61,7 +60,6 @@ def run_drills(
     *,
     node: str | None = None,
     observer: Observer | None = None,
-    progress: Progress = lambda machine, line: None,
 ) -> list[Report]:
     """Run drills one after another until one fails, because each drill needs a healthy cluster.
 
@@ -69,7 +67,6 @@ def run_drills(
 
     Parameters:
         node: the node on which to cause the fault. None lets each drill choose.
-        progress: gets the lines outside of drills, such as who has the cluster's lock.
 
     Raises:
         UsageError: the cluster or node does not exist, the cluster does not allow drills, a fault
@@ -99,9 +96,9 @@ def run_drills(
         return [RunDrill(drill, target, now, survey, observer, reports) for drill in possible]
 
     # The cluster's variables allow the disruption. The output is the observer's, and may be JSON.
-    consent = Consent(yes=True, delete_volumes=caller.current().consent.delete_volumes)
+    consent = Consent(yes=True, delete_volumes=current().consent.delete_volumes)
     with _signals_as_interrupt():
-        execute(workspace, name, plan, consent=consent, progress=progress)
+        execute(workspace, name, plan, consent=consent, has_phases=False)
     return reports
 
 

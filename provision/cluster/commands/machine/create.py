@@ -25,6 +25,7 @@ from provision.cluster.nodes.creation import check_prepare
 from provision.cluster.project.project_links import linked
 from provision.cluster.servers import ShownServers, require_free
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.common import RunPlaybook
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step
@@ -33,10 +34,9 @@ from provision.cluster.survey.look import look
 from provision.cluster.swarm.restart_steps import effects_of
 from provision.errors import UsageError
 from provision.located import dump_data
-from provision.machines.driver import MachineSpec, Progress, adopts_servers
+from provision.machines.driver import MachineSpec, adopts_servers
 from provision.machines.registry import choose_driver
 from provision.machines.store import ClusterState, ClusterStore
-from provision.runner.events import Subscriber
 
 _HOST_NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?")
 
@@ -66,14 +66,7 @@ class MachineOptions:
     rename: bool = True
 
 
-def create(
-    workspace: Path,
-    cluster_name: str,
-    machine: MachineOptions,
-    *,
-    progress: Progress,
-    subscribers: Sequence[Subscriber] = (),
-) -> ClusterMachine:
+def create(workspace: Path, cluster_name: str, machine: MachineOptions) -> ClusterMachine:
     """Create a machine or use an existing server, and install Docker with TLS.
 
     Calling this again completes or repairs the machine.
@@ -94,7 +87,7 @@ def create(
 
     def plan(execution: Execution) -> list[Step[Operation]]:
         execution.cleanup.enter_context(linked(execution.store))
-        cluster, names = _cluster_with(execution.store, machine, execution.progress), [machine.name]
+        cluster, names = _cluster_with(execution.store, machine), [machine.name]
         node, sessions = cluster.declaration.node(machine.name), execution.sessions
         servers = ownership.require_adoptable(cluster, names)
         shown.require_same(servers)
@@ -106,8 +99,7 @@ def create(
         restarts = new or (node.name in cluster.endpoints and (machine.engine or machine.tls_sans))
         asked = cluster.endpoints | new if restarts else {}
         survey = look(cluster, sessions, parts=["engine"], endpoints=asked, new=new)
-        operation = execution.operation_on(cluster, Operation)
-        execution.context = operation.reporting_to(progress, subscribers)
+        execution.context = execution.operation_on(cluster, Operation)
         machines, rename = (
             Machines([servers.pinned(node.spec())]),
             RunPlaybook("hostname", limit=names),
@@ -121,7 +113,7 @@ def create(
             Install("docker", names, expected=effects_of(survey, node.name)),
         ]
 
-    execute(workspace, cluster_name, plan, progress=progress)
+    execute(workspace, cluster_name, plan)
     return ClusterMachine(Cluster.open(workspace, cluster_name), machine.name)
 
 
@@ -139,7 +131,7 @@ class _Claim(SetupStep):
             store.write_file(host_vars(store, machine.name), dump_data(dict(machine.engine)))
 
 
-def _cluster_with(store: ClusterStore, machine: MachineOptions, progress: Progress) -> Cluster:
+def _cluster_with(store: ClusterStore, machine: MachineOptions) -> Cluster:
     """Return the cluster with the machine among its nodes."""
     state = store.read()
     present = stored_declaration(store, state) if state else None
@@ -149,7 +141,7 @@ def _cluster_with(store: ClusterStore, machine: MachineOptions, progress: Progre
             hint=f"add {machine.name} to the inventory and run `provision up`, or select another "
             "cluster",
         )
-    node = _node(state, present, machine, progress)
+    node = _node(state, present, machine)
     require_free(store, [node])
     declaration = present.with_node(node) if present else Declaration((node,))
     main_driver = state.driver if state else str(node.driver)
@@ -160,10 +152,7 @@ def _cluster_with(store: ClusterStore, machine: MachineOptions, progress: Progre
 
 
 def _node(
-    state: ClusterState | None,
-    present: Declaration | None,
-    machine: MachineOptions,
-    progress: Progress,
+    state: ClusterState | None, present: Declaration | None, machine: MachineOptions
 ) -> DeclaredNode:
     """Return the machine as a node, and refuse changes that need a new machine."""
     nodes = {node.name: node for node in present.nodes} if present else {}

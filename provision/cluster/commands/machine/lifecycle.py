@@ -3,7 +3,6 @@
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 from provision.cluster import snapshot_files
 from provision.cluster.connections.machine_lookup import ClusterMachine, by_cluster
@@ -17,7 +16,7 @@ from provision.cluster.nodes.observe import contents, observe_stop
 from provision.cluster.nodes.planning import plan_machine_removal, plan_stop
 from provision.cluster.nodes.snapshot import NodesSnapshot
 from provision.cluster.nodes.steps import Unpin
-from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.step import Step, with_approval
 from provision.cluster.survey.restart import require_manager
@@ -26,8 +25,6 @@ from provision.cluster.swarm.restart import is_allowed
 from provision.cluster.swarm.restart_steps import ConfigureEngines, effects_of
 from provision.cluster.swarm.upgrade import observe_machines
 from provision.errors import MachineError, Unreachable, UsageError
-from provision.machines.driver import Progress
-from provision.runner.events import Subscriber
 
 
 def _change(
@@ -35,7 +32,7 @@ def _change(
     plan: Callable[[Execution, list[str]], list[Step[Operation]]],
     *,
     needs_docker: bool = False,
-    **rules: Any,
+    has_phases: bool = True,
 ) -> None:
     """Take machines of one or several clusters through the executor."""
     for machine in machines if needs_docker else ():
@@ -52,16 +49,10 @@ def _change(
         return plan(execution, names[execution.store.name])
 
     if machines:
-        execute(machines[0].cluster.store.root, list(names), plan_cluster, **rules)
+        execute(machines[0].cluster.store.root, list(names), plan_cluster, has_phases=has_phases)
 
 
-def start(
-    machines: Sequence[ClusterMachine],
-    *,
-    stop_first: bool = False,
-    progress: Progress,
-    subscribers: Sequence[Subscriber] = (),
-) -> None:
+def start(machines: Sequence[ClusterMachine], *, stop_first: bool = False) -> None:
     """Start machines. Those of the same cluster start together, because managers need a quorum.
 
     A machine whose address has changed gets a new certificate.
@@ -75,12 +66,12 @@ def start(
         has_nodes = any(name in execution.cluster.endpoints for name in names)
         return [*stopping, Start(names), *([Unpin()] if has_nodes else [])]
 
-    _change(machines, plan, progress=progress, subscribers=subscribers)
+    _change(machines, plan)
 
 
-def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Progress) -> None:
+def stop(machines: Sequence[ClusterMachine], *, kill: bool = False) -> None:
     """Stop machines, with ``kill`` without a shutdown. Raises MachineError."""
-    _change(machines, partial(_stopping, kill=kill), progress=progress)
+    _change(machines, partial(_stopping, kill=kill), has_phases=False)
 
 
 def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Step[Operation]]:
@@ -89,20 +80,14 @@ def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Ste
     return plan_stop(snapshot, names, kill=kill)
 
 
-def remove(machine: ClusterMachine, *, force: bool = False, progress: Progress) -> None:
-    """Remove one machine without asking, unless it has a volume in use. See ``remove_all``."""
-    remove_all([machine], force=force, consent=Consent(yes=True), progress=progress)
-
-
-def remove_all(
-    machines: Sequence[ClusterMachine], *, force: bool = False, consent: Consent, progress: Progress
-) -> None:
+def remove_all(machines: Sequence[ClusterMachine], *, force: bool = False) -> None:
     """Remove machines from their clusters, and destroy them unless they are existing servers.
+
+    The caller is asked once for all machines, before anything changes.
 
     Parameters:
         force: also remove members of a swarm, machines whose contents are unknown, and machines
             that cannot be destroyed.
-        consent: is asked once for all machines, before anything changes.
 
     Raises:
         UsageError: a machine is an active member of a swarm with other nodes, or the removal is
@@ -124,20 +109,13 @@ def remove_all(
             snapshot_files.refuse_loss(cluster.store)
         return with_approval(steps, question)
 
-    _change(machines, plan, consent=consent, progress=progress)
+    _change(machines, plan, has_phases=False)
     for machine in machines:
         if not machine.cluster.store.state_file.exists():  # Its cluster has gone with it.
             progress(machine.name, "removed")
 
 
-def regenerate(
-    machines: Sequence[ClusterMachine],
-    *,
-    client: bool = False,
-    progress: Progress,
-    subscribers: Sequence[Subscriber] = (),
-    consent: Consent | None = None,
-) -> None:
+def regenerate(machines: Sequence[ClusterMachine], *, client: bool = False) -> None:
     """Issue new server certificates, and restart the affected Docker Engines one after another.
 
     Parameters:
@@ -162,23 +140,10 @@ def regenerate(
         question = f"Replace certificates and restart Docker on {', '.join(names)}?"
         return with_approval([issue], question)
 
-    consent = consent or Consent(yes=True)
-    _change(
-        machines,
-        plan,
-        needs_docker=True,
-        consent=consent,
-        progress=progress,
-        subscribers=subscribers,
-    )
+    _change(machines, plan, needs_docker=True)
 
 
-def upgrade(
-    machines: Sequence[ClusterMachine],
-    *,
-    progress: Progress = lambda name, line: None,
-    subscribers: Sequence[Subscriber] = (),
-) -> None:
+def upgrade(machines: Sequence[ClusterMachine]) -> None:
     """Upgrade Docker to the newest version in its package source. Raises MachineError."""
 
     def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
@@ -186,15 +151,10 @@ def upgrade(
         steps = swarm_plans.machine_upgrade(snapshot)
         return [replace(step, as_repair=True) for step in steps]
 
-    _change(machines, plan, needs_docker=True, progress=progress, subscribers=subscribers)
+    _change(machines, plan, needs_docker=True)
 
 
-def provision(
-    machines: Sequence[ClusterMachine],
-    *,
-    progress: Progress = lambda name, line: None,
-    subscribers: Sequence[Subscriber] = (),
-) -> None:
+def provision(machines: Sequence[ClusterMachine]) -> None:
     """Install and configure Docker as declared. Raises MachineError."""
 
     def plan(execution: Execution, names: list[str]) -> list[Step[Operation]]:
@@ -202,7 +162,7 @@ def provision(
         configure = ConfigureEngines("docker", names, expected=_restarts(execution, names))
         return [IssueCertificates(), configure]
 
-    _change(machines, plan, needs_docker=True, progress=progress, subscribers=subscribers)
+    _change(machines, plan, needs_docker=True)
 
 
 def _restarts(execution: Execution, names: Sequence[str]) -> list[Effect]:

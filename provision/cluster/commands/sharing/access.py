@@ -20,6 +20,7 @@ from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.credentials.grants import Grant, Grants
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.changes import Effect
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.operation import (
     ConsulOperation,
     Operation,
@@ -30,9 +31,8 @@ from provision.cluster.swarm import expected_restarts
 from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.install import configure
 from provision.errors import MachineError, ProvisionError
-from provision.machines.driver import ENGINE_PORT, Progress
+from provision.machines.driver import ENGINE_PORT
 from provision.notices import Notice
-from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
 
@@ -56,15 +56,7 @@ class AccessChange:
         return 2
 
 
-def grant(
-    workspace: Path,
-    name: str,
-    person: str,
-    ssh_keys: Sequence[str],
-    *,
-    progress: Progress,
-    subscribers: Sequence[Subscriber] = (),
-) -> AccessChange:
+def grant(workspace: Path, name: str, person: str, ssh_keys: Sequence[str]) -> AccessChange:
     """Grant a person access to all nodes, with SSH keys and a client certificate.
 
     Calling this again updates the grant. Docker Engines restart only if no spare authority is left.
@@ -83,21 +75,11 @@ def grant(
         update = _update(execution, restarts=not is_trusted)
         return [_Grant(person, ssh_keys), update, _CheckGrant(person)]
 
-    result: AccessChange = execute(
-        workspace, name, plan, progress=progress, subscribers=subscribers
-    )
+    result: AccessChange = execute(workspace, name, plan)
     return result
 
 
-def revoke(
-    workspace: Path,
-    name: str,
-    person: str,
-    *,
-    progress: Progress,
-    subscribers: Sequence[Subscriber] = (),
-    rotate: bool = True,
-) -> AccessChange:
+def revoke(workspace: Path, name: str, person: str, *, rotate: bool = True) -> AccessChange:
     """Revoke a person's access to all nodes, and check that the nodes refuse the person.
 
     Docker Engines restart one after another, because they read the list of authorities only when
@@ -123,9 +105,7 @@ def revoke(
             _warn_unless_rotatable(execution, person)
         return [_Revoke(old), update, _EndRevocation(old, rotate, has_consul_secrets)]
 
-    result: AccessChange = execute(
-        workspace, name, plan, progress=progress, subscribers=subscribers
-    )
+    result: AccessChange = execute(workspace, name, plan)
     return result
 
 
@@ -138,7 +118,7 @@ def _warn_unless_rotatable(execution: Execution, person: str) -> None:
         snapshot = consul_rotation.observe(execution.operation(ConsulOperation), "certs")
         consul_plans.rotation(snapshot, "certs", authority=True)
     except MachineError as error:
-        execution.progress(
+        progress(
             "",
             Notice.warning(
                 f"{person} loses SSH and Docker, but Consul's secrets cannot be replaced "

@@ -15,12 +15,11 @@ from provision.cluster.swarm.install import configure
 from provision.errors import MachineError
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
-from provision.report.command_output import CommandOutput
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.S)
 
 
-def apply_present_grants(workspace: Path, name: str, saved: Path, output: CommandOutput) -> None:
+def apply_present_grants(workspace: Path, name: str, saved: Path) -> None:
     """Repeat the grants and revocations since a snapshot on its running machines.
 
     The restore must have left ``grants.FOLDERS`` as they were. The spare authorities matter too,
@@ -46,7 +45,7 @@ def apply_present_grants(workspace: Path, name: str, saved: Path, output: Comman
             return []
         return [_ApplyGrants(restarts=old != new, has_revocation=bool(old - new))]
 
-    execute(workspace, name, plan, progress=output.progress, subscribers=[output], output=output)
+    execute(workspace, name, plan)
 
 
 def _saved_text(store: ClusterStore, saved: Path, file: Path) -> str:

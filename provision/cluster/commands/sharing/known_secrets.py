@@ -36,9 +36,7 @@ def replace_exported(operation: Operation) -> None:
     if is_consul_unused(operation):
         _replace_stored(cluster)
         return
-    rotate_every_secret(
-        ConsulOperation(cluster, operation.sessions, operation.progress, operation.subscribers)
-    )
+    rotate_every_secret(ConsulOperation(cluster, operation.sessions, operation.progress))
 
 
 def is_consul_unused(operation: Operation) -> bool:

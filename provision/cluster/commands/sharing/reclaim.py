@@ -31,12 +31,11 @@ from provision.cluster.model.declaration import (
 from provision.cluster.model.request import default_managers
 from provision.cluster.nodes import server_access
 from provision.cluster.nodes.creation import drivers_view
-from provision.cluster.nodes.steps import named
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
 from provision.cluster.servers import NewServers, ShownServers, find_new_servers
 from provision.cluster.steps import ownership
-from provision.cluster.steps.consent import Consent
+from provision.cluster.steps.caller import current, progress
 from provision.cluster.steps.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.steps.step import Reach, Step
 from provision.cluster.survey import addresses, host_names, owner
@@ -46,12 +45,11 @@ from provision.cluster.swarm import autolock, expected_restarts
 from provision.cluster.swarm.install import configure
 from provision.errors import MachineError, Unreachable, UsageError
 from provision.machines import discovery
-from provision.machines.driver import SERVER_DRIVER, Progress
+from provision.machines.driver import SERVER_DRIVER
 from provision.machines.releases import ALL_RELEASES, DEFAULT_RELEASE
 from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
-from provision.runner.events import Subscriber
 from provision.terminal import clean
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul_api
@@ -64,9 +62,6 @@ def reclaim(
     name: str,
     servers: Sequence[DeclaredNode] = (),
     *,
-    consent: Consent,
-    progress: Progress,
-    subscribers: Sequence[Subscriber] = (),
     driver_options: Mapping[str, str] | None = None,
     project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
@@ -90,7 +85,7 @@ def reclaim(
         execution.cleanup.enter_context(linked(execution.store))
         cluster, identity = _find(execution.store, servers, driver_options or {}, project)
         cluster.use_settings(project, variables)
-        new, failures = find_new_servers(cluster, drivers_view(cluster), execution.progress)
+        new, failures = find_new_servers(cluster, drivers_view(cluster), current().progress)
         raise_failures(failures, "cannot be reclaimed")
         shown.require_same(new)
         survey = _preview(cluster, execution.sessions, new)
@@ -105,8 +100,7 @@ def reclaim(
             "Settings that are not in provision.yaml return to their defaults. Manage cluster "
             f"'{name}' from this workspace?"
         )
-        operation = execution.operation_on(cluster, SwarmOperation)
-        execution.context = operation.reporting_to(progress, subscribers)
+        execution.context = execution.operation_on(cluster, SwarmOperation)
         findings = _Findings()
         return [
             _TakeOwnership(
@@ -117,7 +111,7 @@ def reclaim(
             _RegainDocker(findings, expected=restarts),
         ]
 
-    reclaimed: Cluster = execute(workspace, name, plan, consent=consent, progress=progress)
+    reclaimed: Cluster = execute(workspace, name, plan)
     return reclaimed
 
 
@@ -157,13 +151,12 @@ class _TakeOwnership(Step[Operation]):
 
     def run(self, operation: Operation, /) -> None:
         cluster, sessions = operation.cluster, operation.sessions
-        identity, progress = self.identity, operation.machine_progress
-        store = cluster.store
+        identity, store = self.identity, cluster.store
         has_state = store.state_file.exists()
         if identity:  # The driver accepts only containers with this ID.
             store.write_file(store.identity_file, f"{identity}\n")
         try:
-            survey = _connect(cluster, sessions, self.new_servers, progress)
+            survey = _connect(cluster, sessions, self.new_servers)
         except (MachineError, Unreachable) as error:
             if has_state:  # All other commands point here, and this one needs every stored node.
                 error.hint = (
@@ -182,7 +175,7 @@ class _TakeOwnership(Step[Operation]):
         view = cluster.view(sessions)
         with_consul = [node for node in view.nodes if survey.nodes[node.name].owner.get("consul")]
         agents = consul_secrets.read_agents(dataclasses.replace(view, nodes=with_consul))
-        swarm = _members(cluster, sessions, survey, agents, progress)
+        swarm = _members(cluster, sessions, survey, agents)
         cluster.declaration = _as_running(cluster, survey, swarm, agents, is_new=not has_state)
         for server in () if has_state else cluster.declaration.servers:
             endpoint = addresses.as_running(cluster, survey.nodes[server.name])
@@ -212,9 +205,10 @@ class _EndLostGrants(Step[Operation]):
     def run(self, operation: Operation, /) -> None:
         cluster, grants = operation.cluster, Grants(operation.cluster.store).all()
         keep = [key for grant in grants if not grant.revoked for key in grant.ssh_keys]
-        server_access.remove_granted_keys(
-            cluster, operation.sessions, cluster.endpoints, named(operation), keep=keep
-        )
+        with operation.as_plain_lines():
+            server_access.remove_granted_keys(
+                cluster, operation.sessions, cluster.endpoints, keep=keep
+            )
 
 
 @dataclass(frozen=True, slots=True)
@@ -226,9 +220,7 @@ class _RegainConsul(Step[Operation]):
 
     def run(self, swarm: Operation, /) -> None:
         if self.findings.agents:
-            consul = ConsulOperation(
-                swarm.cluster, swarm.sessions, swarm.progress, swarm.subscribers
-            )
+            consul = ConsulOperation(swarm.cluster, swarm.sessions, swarm.progress)
             consul_secrets.regain(consul, self.findings.agents)
         consul_tls.ensure(swarm.cluster)
 
@@ -343,13 +335,13 @@ def _declared_image(image: str | None) -> str | None:
     return next((name for name in ALL_RELEASES if name in image and name != DEFAULT_RELEASE), None)
 
 
-def _connect(
-    cluster: Cluster, sessions: SessionPool, new: NewServers, progress: Progress
-) -> Survey:
+def _connect(cluster: Cluster, sessions: SessionPool, new: NewServers) -> Survey:
     """Start the machines, log in to them, and return their survey. The state is not saved."""
     for node in cluster.declaration.nodes:
         if node.is_server and node.name not in cluster.endpoints:
-            endpoint = cluster.driver.create(cluster.spec, new.pinned(node.spec()), progress)
+            endpoint = cluster.driver.create(
+                cluster.spec, new.pinned(node.spec()), current().progress
+            )
         else:
             endpoint = cluster.driver.start(cluster.spec, node.name)
         cluster.endpoints[node.name] = endpoint
@@ -396,11 +388,7 @@ def _own_marks(cluster: Cluster, survey: Survey) -> dict[str, owner.Mark]:
 
 
 def _members(
-    cluster: Cluster,
-    sessions: SessionPool,
-    survey: Survey,
-    agents: Mapping[str, Agent],
-    progress: Progress,
+    cluster: Cluster, sessions: SessionPool, survey: Survey, agents: Mapping[str, Agent]
 ) -> dict[str, Member]:
     """Return the swarm's members by name, or nothing if no manager answers.
 

@@ -10,11 +10,11 @@ from provision.cluster.commands.up.inventory_resets import RESET
 from provision.cluster.commands.up.proposal import UpProposal
 from provision.cluster.commands.up.steps import SetupStep
 from provision.cluster.model.changes import Change, Verb
+from provision.cluster.steps.caller import current, progress
 from provision.cluster.steps.operation import Operation
 from provision.cluster.survey import versions
 from provision.machines.releases import DEFAULT_RELEASE, system_name
 from provision.notices import Notice, Severity
-from provision.report.command_output import CommandOutput
 from provision.terminal import quantity
 
 _SHOWN_SERVERS = 5
@@ -31,14 +31,14 @@ class Announce(SetupStep):
         return f"prepare cluster {self.proposal.cluster.name} for {nodes}"
 
     def run(self, operation: Operation, /) -> None:
-        cluster, output = operation.cluster, operation.output
+        cluster = operation.cluster
         plan, choice = self.proposal.plan, self.proposal.choice
-        output.heading(self._heading(cluster))
+        current().output.heading(self._heading(cluster))
         if choice.reason:
             operation.progress(f"driver {choice.driver}: {choice.reason}")
         if not self.proposal.is_shown:
-            _announce(plan, output)
-        _announce_addresses(plan, output)
+            _announce(plan)
+        _announce_addresses(plan)
         if choice.abandoned:
             remove_failed_attempt(choice.abandoned)
             cluster.subnet = cluster.declaration.subnet
@@ -56,24 +56,24 @@ class Announce(SetupStep):
         return f"{cluster.name} · {contents} · {cluster.driver.name}"
 
 
-def _announce(plan: UpPlan, output: CommandOutput) -> None:
+def _announce(plan: UpPlan) -> None:
     """Show what a plan that nobody has seen does to the things that users have brought."""
 
     def kind(change: Change) -> tuple[str, str]:
         pattern = grouping.pattern(change.details, change.node)
-        if output.verbosity:  # Each node gets a line of its own.
+        if current().output.verbosity:  # Each node gets a line of its own.
             pattern = change.node + pattern
         return change.verb, pattern
 
     for change, others in grouping.grouped(plan.changes, lambda change: change.node, kind):
         if notice := _notice_of(change):
             message = grouping.with_others(notice.message, others)
-            output.progress("", Notice(notice.severity, message))
+            progress("", Notice(notice.severity, message))
     for name, key in plan.new_servers.unknown_keys.items():
-        output.progress(name, Notice.note(f"trusting the unknown host key {key}"))
+        progress(name, Notice.note(f"trusting the unknown host key {key}"))
     for effect in plan.effects:
         severity = Severity.WARNING if effect.verb == Verb.STOP else Severity.NOTE
-        output.progress("", Notice(severity, str(effect)))
+        progress("", Notice(severity, str(effect)))
 
 
 def _notice_of(change: Change) -> Notice | None:
@@ -87,16 +87,16 @@ def _notice_of(change: Change) -> Notice | None:
     return None
 
 
-def _announce_addresses(plan: UpPlan, output: CommandOutput) -> None:
+def _announce_addresses(plan: UpPlan) -> None:
     """Show the addresses that the plan selects, and what they expose."""
     servers = [server for server in plan.addresses if server.reason]
-    shown = servers if output.verbosity else servers[:_SHOWN_SERVERS]
+    shown = servers if current().output.verbosity else servers[:_SHOWN_SERVERS]
     for server in shown:
-        output.progress("", Notice.note(str(server)))
+        progress("", Notice.note(str(server)))
     if hidden := len(servers) - len(shown):
         rest = quantity(hidden, "more server")
-        output.progress("", Notice.note(f"`provision plan` lists the addresses of {rest}"))
+        progress("", Notice.note(f"`provision plan` lists the addresses of {rest}"))
     for note in plan.notes:
-        output.progress("", Notice.note(note))
+        progress("", Notice.note(note))
     for warning in plan.warnings:
-        output.progress("", Notice.warning(warning))
+        progress("", Notice.warning(warning))

@@ -26,6 +26,7 @@ from provision.cluster.nodes.data import replacement
 from provision.cluster.rehearsal import real_servers
 from provision.cluster.rehearsal.imitation import imitate
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import progress
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.playbooks import read_ahead
 from provision.cluster.steps.step import Reach, Step, Wrapper
@@ -117,22 +118,16 @@ class PrepareImage(SetupStep):
         return "prepare the network and the image"
 
     def run(self, operation: Operation, /) -> str:
-        cluster, progress = operation.cluster, operation.machine_progress
+        cluster = operation.cluster
         for name in self.removed:
             cluster.endpoints.pop(name, None)
-        prepare(cluster, self.machines.specs, progress)
+        prepare(cluster, self.machines.specs)
         lacks_versions = self.asks_versions and versions.CONSUL not in versions.read(cluster.store)
         if cluster.endpoints and lacks_versions:
             versions.renew(cluster, operation.sessions)
         if self.baked:
             variables = {**cluster.variables, **self.variables}
-            self.machines.specs = with_baked_images(
-                cluster,
-                self.machines.specs,
-                variables,
-                progress=progress,
-                subscribers=operation.subscribers,
-            )
+            self.machines.specs = with_baked_images(cluster, self.machines.specs, variables)
         existing = cluster.as_machines().endpoints
         new = [spec for spec in self.machines.specs if spec.name not in existing]
         images = [spec.image.partition("#sha")[0] for spec in new if spec.image]
@@ -162,12 +157,12 @@ class CreateMachines(SetupStep):
 
     def run(self, operation: Operation, /) -> str:
         cluster, names = operation.cluster, [spec.name for spec in self.machines.specs]
-        resize.apply(cluster, self.resized, operation.machine_progress)
+        resize.apply(cluster, self.resized)
         with ThreadPool(1) as pool:
             if self.next_playbook and self.new:
                 pool.submit(read_ahead, self.next_playbook)  # The playbook's step reports errors.
             with cluster.all_machines() as machines:
-                changed = create_missing(machines, self.machines.specs, operation.machine_progress)
+                changed = create_missing(machines, self.machines.specs)
                 earlier = sorted({*names} - {*self.new})
                 if login_choice.use_working(machines, operation.sessions, earlier):
                     machines.save()
@@ -198,7 +193,7 @@ class Imitate(SetupStep):
     def run(self, operation: Operation, /) -> str:
         with operation.cluster.all_machines() as machines:
             ownership.require_owner(machines, operation.sessions)
-            imitate(machines, operation.sessions, operation.subscribers)
+            imitate(machines, operation.sessions)
             return quantity(len(machines.endpoints), "machine")
 
 
@@ -211,7 +206,7 @@ class CloseRealServers(SetupStep):
 
     def run(self, operation: Operation, /) -> str:
         ownership.require_owner(operation.cluster, operation.sessions)
-        real_servers.close(operation.cluster, operation.sessions, operation.subscribers)
+        real_servers.close(operation.cluster, operation.sessions)
         return "real servers and private networks are closed"
 
 
@@ -243,8 +238,8 @@ class Connect(SetupStep):
             survey = Survey({**survey.nodes, **self.survey.nodes}, survey.silent)
         ownership.require_owner(cluster, sessions)
         take_from_nodes(cluster, sessions, survey)
-        port_restriction.apply(cluster, sessions, operation.machine_progress, survey)
-        preflight.warn(cluster.store, view, operation.machine_progress)
+        port_restriction.apply(cluster, sessions, survey)
+        preflight.warn(cluster.store, view, progress)
 
 
 @dataclass(frozen=True, slots=True)
@@ -297,9 +292,7 @@ class Install(SetupStep):
         )
         if not self.names:
             replacement.put_back(operation)
-            port_restriction.protect(
-                operation.cluster, operation.sessions, operation.machine_progress
-            )
+            port_restriction.protect(operation.cluster, operation.sessions)
         warnings = versions.finish(
             operation.cluster, operation.sessions, only=self.names, seen=seen
         )

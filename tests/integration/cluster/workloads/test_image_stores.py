@@ -159,11 +159,11 @@ def test_a_layer_that_disappears_is_sent_after_all(
 
 def test_an_image_without_the_file_of_a_layer_is_not_sent(lab: Lab, tmp_path: Path) -> None:
     pack("holed:1", Tree(texts={"/a": os.urandom(9)}), Settings(), tmp_path / "a.tar")
-    push(lab.opened, archive_source(tmp_path / "a.tar"), [lab.node(1)], print)
+    push(lab.opened, archive_source(tmp_path / "a.tar"), [lab.node(1)])
     source = lab.source(1, "holed:1")
     lab.on(1, f"sudo ctr -n moby content rm {oci.blobs_in(tmp_path / 'a.tar')[1].digest}")
     with pytest.raises(TaskFailed, match="lacks the files of some layers"):
-        push(lab.opened, source, [lab.node(2)], print)
+        push(lab.opened, source, [lab.node(2)])
     assert find_image(lab.engine(2), "holed:1") is None
 
 
@@ -186,21 +186,21 @@ def test_a_machine_without_docker_gets_the_image_of_buildkit(
 ) -> None:
     cluster, which = lab.opened, shutil.which
     monkeypatch.setattr(shutil, "which", lambda name: None if name == "docker" else which(name))
-    (version,) = build_images(cluster, [build], print)[build.image].images
+    (version,) = build_images(cluster, [build])[build.image].images
     assert lab.result(1, version) == "linux it's sesame /app/public 751 0"
-    assert list(build_images(cluster, [build], print)[build.image].images) == [version]
+    assert list(build_images(cluster, [build])[build.image].images) == [version]
     with pytest.raises(TaskFailed, match=r"(?s)cannot build.*RUN exit 1"):
-        build_images(cluster, [replace(build, target="unused")], print)
+        build_images(cluster, [replace(build, target="unused")])
     assert "provision-build" not in lab.on(1, "ls /run /var/tmp; sudo docker images")
 
 
 def test_a_new_node_gets_a_build_with_its_names_but_no_pinned_image(lab: Lab, build: Build) -> None:
-    (version,) = build_images(lab.opened, [build], print, on_manager=True)[build.image].images
+    (version,) = build_images(lab.opened, [build], on_manager=True)[build.image].images
     add_name(lab.engine(1), version, build.image)
     pinned = f"{build.image}@{find_image(lab.engine(1), version)['Id']}"
     for image in (version, pinned):
         lab.on(1, f"sudo docker service create -d --no-resolve-image --replicas 0 {image}")
-    assert copy_to_new_nodes(lab.opened, print) == [version]
+    assert copy_to_new_nodes(lab.opened) == [version]
     assert lab.result(2, build.image) == "linux it's sesame /app/public 751 0"
 
 

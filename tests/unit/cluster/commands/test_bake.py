@@ -18,6 +18,7 @@ from provision.cluster.commands.bake import (
     with_baked_images,
 )
 from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.steps.caller import Caller, calling
 from provision.cluster.steps.playbooks import PlaybookFailed
 from provision.cluster.survey.versions import CONSUL, DOCKER_SOURCE
 from provision.machines.registry import get_driver
@@ -82,7 +83,7 @@ def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
     )
     store.write_file(store.directory / "host_vars" / "c-node-3.yml", "docker_python_sdk: true\n")
     specs = cluster.declaration.specs()
-    machines = with_baked_images(cluster, specs, {}, progress=lambda machine, line: None)
+    machines = with_baked_images(cluster, specs, {})
     assert [spec.image for spec in machines] == ["image-1", "image-2", "image-3", "image-1"]
     assert bake_calls == [
         ("bookworm", {"consul_version": "1.8.7"}),
@@ -104,9 +105,8 @@ def test_nodes_get_the_plain_image_if_only_a_copied_role_cannot_be_baked(
     specs, lines = cluster.declaration.specs(), []
 
     def select() -> Any:
-        return baking.with_baked_images(
-            cluster, specs, {}, progress=lambda _, line: lines.append(line)
-        )
+        with calling(Caller(progress=lambda _, line: lines.append(line))):
+            return baking.with_baked_images(cluster, specs, {})
 
     with pytest.raises(PlaybookFailed):
         select()

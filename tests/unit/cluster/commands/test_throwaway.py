@@ -14,7 +14,7 @@ def locked(monkeypatch):
     """Replace `down`, and provide the names of the clusters for which it fails."""
     names = set()
 
-    def down(root, name, progress):
+    def down(root, name):
         if name in names:
             raise MachineError("it is locked")
         shutil.rmtree(root / "clusters" / name)

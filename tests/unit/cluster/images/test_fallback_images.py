@@ -38,7 +38,7 @@ class Bakery:
     variables: list[dict[str, Any]] = field(default_factory=list)
 
     def bake(self, variables: dict[str, Any] | None = None, **options: Any) -> baking.Baked:
-        return baking.bake("bookworm", variables or {}, progress=lambda *_: None, **options)
+        return baking.bake("bookworm", variables or {}, **options)
 
     def fall_back(self) -> str:
         self.installs = f"{DEBIAN}consul_fallback={self.url} cannot be reached\n"

@@ -21,6 +21,7 @@ from provision.cluster.images.source import (
     image_sources,
     registry_digest,
 )
+from provision.cluster.steps.caller import Caller, calling
 from provision.errors import Unreachable, UsageError
 from provision.verify.checks.base import Node
 from tests.unit.agent.docker.fake_engine import FakeEngine
@@ -103,7 +104,8 @@ def lab(tmp_path: Path, source: ImageSource, monkeypatch: pytest.MonkeyPatch) ->
 def push_to_all(lab: Lab, source: ImageSource, **options: Any) -> dict[str, Pushed]:
     """Push an image to all nodes of the lab, and to ``others``. Return the results by node."""
     nodes = [*lab.engines, *options.pop("others", ())]
-    results = push(None, source, nodes, lambda node, line: None, **options)  # type: ignore[arg-type]
+    with calling(Caller(check=options.pop("check", False))):
+        results = push(None, source, nodes, **options)  # type: ignore[arg-type]
     assert [result.node for result in results] == nodes
     return {result.node: result for result in results}
 
@@ -116,7 +118,8 @@ def test_an_image_for_another_cpu_gets_a_warning(lab: Lab, source: ImageSource) 
     lab.node("same")
     lab.node("other").answers["GET", "/version"] = (200, {"Arch": "s390x"})
     lines = []
-    push(None, source, ["same", "other"], lambda *line: lines.append(line))
+    with calling(Caller(progress=lambda *line: lines.append(line))):
+        push(None, source, ["same", "other"])
     assert [node for node, line in lines if line.startswith("warning: web:1 is for")] == ["other"]
 
 
@@ -207,7 +210,7 @@ def test_an_image_that_this_machine_lacks_comes_from_a_manager(
 ) -> None:
     (source,) = image_sources(cluster, ["web:1"])
     assert source.location == "m2"
-    assert push(cluster, source, ["w"], lambda node, line: None)[0].outcome == "loaded"
+    assert push(cluster, source, ["w"])[0].outcome == "loaded"
     assert loaded_archives(lab.engines["w"]) == [b"an archive"]
 
 
@@ -257,10 +260,10 @@ def test_new_nodes_get_the_images_that_services_need_and_no_registry_has(
     holder.answers["GET", "/images/web:1/json"] = (200, {**lab.image, "RepoDigests": digests})
     holder.answers["GET", "/distribution/web:1/json"] = (200, {"Descriptor": {}})
     holder.answers["GET", "/distribution/web@sha256:1/json"] = (200, {"Descriptor": {}})
-    assert copy_to_new_nodes(cluster, lambda node, line: None) == copied
+    assert copy_to_new_nodes(cluster) == copied
     loads = {name: len(loaded_archives(fake)) for name, fake in lab.engines.items()}
     assert loads == {"m1": len(copied), "m2": 0, "w": len(copied)}
-    assert copy_to_new_nodes(cluster, lambda node, line: None) == []
+    assert copy_to_new_nodes(cluster) == []
 
 
 @pytest.mark.parametrize(

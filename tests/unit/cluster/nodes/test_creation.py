@@ -18,6 +18,8 @@ from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.cluster.nodes.creation import prepare
 from provision.cluster.nodes.membership import observe_membership
 from provision.cluster.nodes.planning import MembershipRequest, plan_membership
+from provision.cluster.steps.caller import Caller, calling
+from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import (
@@ -61,7 +63,7 @@ class FailingDriver(StaticDriver):
 
 def prepare_and_expect_error(cluster: Cluster) -> None:
     with cluster.store.lock(), pytest.raises(ProvisionError):
-        prepare(cluster, cluster.declaration.specs(), lambda machine, line: None)
+        prepare(cluster, cluster.declaration.specs())
 
 
 @pytest.mark.parametrize("error", [REFUSAL, FAILURE])
@@ -147,13 +149,14 @@ def cluster_of(workspace: Path, size: int) -> Cluster:
 
 
 def run_operation(workspace: Path) -> None:
-    with Operation.open(workspace, "lab", progress=print) as operation:
+    with Operation.open(workspace, "lab") as operation:
         operation.cluster.save()
 
 
 def remove_first_node(workspace: Path) -> None:
     machine = find(workspace, "lab", "1", only_cluster=True)
-    lifecycle.remove(machine, progress=lambda machine, line: None)
+    with calling(Caller(consent=Consent(yes=True))):
+        lifecycle.remove_all([machine])
 
 
 @pytest.mark.parametrize(
@@ -182,7 +185,7 @@ def test_a_node_that_another_process_has_just_added_does_not_disappear(
 
 def test_no_node_is_removed_from_a_stopped_cluster(tmp_path: Path) -> None:
     cluster_of(tmp_path, 3)
-    with Operation.open(tmp_path, "lab", progress=print) as operation:
+    with Operation.open(tmp_path, "lab") as operation:
         operation.cluster.driver = MachinesInStates({"lab-node-1": MachineState.STOPPED})
         request = MembershipRequest(removed=["lab-node-1"])
         with pytest.raises(MachineError, match="no manager answers"):

@@ -58,7 +58,7 @@ def create(name: str = "lab") -> ClusterStore:
 def remove(name: str = "lab") -> None:
     """Run `down`, which contacts no machine of an imported cluster."""
     ClusterStore(workspace(name), name).imported.write_text("{}")
-    down(workspace(name), name, progress=lambda machine, line: None)
+    down(workspace(name), name)
 
 
 def test_the_clusters_files_are_available_in_the_folder() -> None:
@@ -176,7 +176,7 @@ def test_a_declined_down_keeps_the_link() -> None:
 
     create().imported.write_text("{}")
     with pytest.raises(UsageError, match="declined"):
-        down(workspace(), "lab", accept=decline, progress=lambda machine, line: None)
+        down(workspace(), "lab", accept=decline)
     assert LINK.is_dir()
 
 
@@ -212,7 +212,7 @@ def test_a_copy_that_follows_links_has_no_secret_and_no_cluster(
 def test_the_cluster_is_out_of_reach_of_the_folder(monkeypatch: pytest.MonkeyPatch) -> None:
     store = create()
     monkeypatch.setenv("PROVISION_DIR", ".provision")
-    down(workspace("lab"), "lab", progress=lambda machine, line: None)
+    down(workspace("lab"), "lab")
     subprocess.run(["rm", "-rf", f"{LINK}/"], check=True)
     assert store.state_file.exists()
     assert store.ssh_config.exists()

@@ -49,9 +49,7 @@ def test_machine_create_refuses_a_server_of_another_cluster(tmp_path: Path) -> N
     )
     static_cluster(tmp_path, {}, declaration, name="first")
     with pytest.raises(UsageError, match="belongs to cluster 'first'"):
-        create(
-            tmp_path, "machines", MachineOptions("web", "static", options=options), progress=print
-        )
+        create(tmp_path, "machines", MachineOptions("web", "static", options=options))
 
 
 @pytest.fixture(autouse=True)

@@ -228,7 +228,7 @@ def test_no_image_is_baked_while_the_clusters_consul_is_unknown(lab: Lab) -> Non
     lab.up(*["docker=Docker version 28.5.2\ndocker-ce=installed"] * 3)
     lab.cluster.declaration = lab.cluster.declaration.with_node(DeclaredNode("m", 101, "docker"))
     specs = [MachineSpec("m", 101)]
-    assert bake.with_baked_images(lab.cluster, specs, {}, progress=print) == specs
+    assert bake.with_baked_images(lab.cluster, specs, {}) == specs
 
 
 def test_a_new_machine_learns_what_an_old_cluster_runs(
@@ -244,7 +244,7 @@ def test_a_new_machine_learns_what_an_old_cluster_runs(
     monkeypatch.setattr(steps, "with_baked_images", stop)
     machine = create.MachineOptions(lab.cluster.declaration.names[-1])
     with pytest.raises(InterruptedError):
-        create.create(tmp_path, "lab", machine, progress=print)
+        create.create(tmp_path, "lab", machine)
     assert lab.variables["consul_remembered"]["version"] == "1.8.7"
 
 

@@ -115,7 +115,7 @@ def test_neither_the_module_nor_the_command_shows_values(
 
     def command(**flags: bool) -> dict[str, Any]:
         options = DeployOptions(resolve_image="never", **flags)
-        return commands.deploy(cluster, stack, options, print)
+        return commands.deploy(cluster, stack, options)
 
     engine.answers["POST", "/services/create"] = (400, {"message": "bad canary-new"})
     failure = str(deploy(project, engine, str(file)).results("a"))

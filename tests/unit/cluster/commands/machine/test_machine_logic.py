@@ -197,5 +197,5 @@ def test_a_new_machine_does_not_take_the_role_of_a_manager(tmp_path: Path) -> No
     declaration = declared(nodes=0, managers=1, named=(DeclaredNode("old", 102, "static"),))
     cluster = static_cluster(tmp_path, {"old": Endpoint("192.0.2.1", "root")}, declaration)
     machine = MachineOptions("new", "static", options={"address": "192.0.2.2"})
-    managers = _cluster_with(cluster.store, machine, print).declaration.managers
+    managers = _cluster_with(cluster.store, machine).declaration.managers
     assert [node.index for node in managers] == [102]

@@ -13,6 +13,7 @@ from provision.cluster.commands.sharing.exporting import SECRETS, Bundle, export
 from provision.cluster.commands.sharing.importing import import_cluster
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
+from provision.cluster.steps.caller import Caller, calling
 from provision.errors import DataError, UsageError
 from provision.inventory import load_inventory
 from tests.unit.cluster.commands.sharing.conftest import Make
@@ -85,7 +86,8 @@ def test_down_keeps_the_machines_of_an_imported_cluster(cluster: Cluster, tmp_pa
     workspace = tmp_path / "there"
     store = import_cluster(workspace, exported(cluster), PASSPHRASE).cluster.store
     lines: list[str] = []
-    assert down(workspace, "lab", progress=lambda _, line: lines.append(line)) == []
+    with calling(Caller(progress=lambda _, line: lines.append(line))):
+        assert down(workspace, "lab") == []
     assert "the machines still exist" in lines[0]
     assert not store.directory.exists()
     assert cluster.store.state_file.exists()
