@@ -151,7 +151,7 @@ def test_the_options_reach_the_cluster_and_end_with_the_command(
     project.write("sudo.txt", "typed\n")
     project.up("hosts.ini")
     seen = []
-    monkeypatch.setattr("click.termui.hidden_prompt_func", lambda text: "typed")
+    monkeypatch.setattr("getpass.getpass", lambda text: "typed")
     monkeypatch.setattr(
         "provision.cluster.commands.down.down",
         lambda *args, **options: seen.append(project.open().become("a").password) or [],
@@ -165,7 +165,7 @@ def test_a_prompt_without_input_names_the_option_for_scripts(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO())
-    monkeypatch.setattr("click.termui.hidden_prompt_func", input)
+    monkeypatch.setattr("getpass.getpass", input)
     assert run(["status", "-K"]) == 2
     assert "--become-password-file FILE" in capsys.readouterr().err
 

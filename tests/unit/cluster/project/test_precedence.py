@@ -134,7 +134,7 @@ def test_the_option_selects_the_cluster_before_the_environment_the_file_and_use(
 ) -> None:
     def selected(*arguments: str) -> tuple[str, bool]:
         with up.make_context("up", list(arguments)) as context:
-            return settings(context).cluster, settings(context).project.exists
+            return settings(context).cluster, settings(context).project({}).exists
 
     assert selected() == ("swarm", False)
     static_cluster(Path.cwd(), {}, name="used")
