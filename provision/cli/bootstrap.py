@@ -2,12 +2,12 @@
 
 import click
 
-from provision.cli.context import extra_vars_option, settings
+from provision.cli.context import check_option, extra_vars_option, settings
 from provision.cli.help_sections import SectionedCommand
 from provision.cli.html_report import html_option
 from provision.cli.operation import gated_with_own_check
 from provision.cli.output import steps
-from provision.cli.shape_options import AUTOLOCK_HELP
+from provision.cli.shape_options import autolock_option
 from provision.commands.variables import cluster_extra_vars
 lazy from provision.cluster.commands.bootstrap.command import bootstrap
 
@@ -16,17 +16,13 @@ _HEADINGS = {"Common options": ("--check", "--drain-managers", "--extra-vars", "
 
 @click.command("bootstrap", cls=SectionedCommand, headings=_HEADINGS)
 @click.argument("part", type=click.Choice(["consul", "swarm", "both"]), default="both")
-@click.option("--check", is_flag=True, help="Show what would change, without changing it.")
+@check_option
 @click.option(
     "--insecure-consul/--secure-consul",
     default=None,
     help="Run Consul without TLS and ACLs, for throw-away labs. [default: as set by `up`]",
 )
-@click.option(
-    "--autolock/--no-autolock",
-    default=None,
-    help=AUTOLOCK_HELP,
-)
+@autolock_option
 @click.option(
     "--drain-managers/--no-drain-managers",
     default=None,

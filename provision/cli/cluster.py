@@ -16,11 +16,10 @@ from provision.cli.operation import (
     open_cluster,
     yes_option,
 )
-from provision.cli.output import steps, table
+from provision.cli.output import steps, table, warn
 from provision.commands.variables import cluster_extra_vars
 from provision.errors import DataError, Location, UsageError
 from provision.invocation.vault_passwords import password_from
-from provision.notices import Notice
 from provision.terminal import quantity
 lazy from provision.cli.shape_options import pairs
 lazy from provision.cluster.commands.sharing import ssh_keys
@@ -31,7 +30,6 @@ lazy from provision.cluster.commands.sharing.reclaim import reclaim
 lazy from provision.cluster.credentials.grants import Grants
 lazy from provision.cluster.servers import read_servers
 lazy from provision.commands.up import declared_servers
-lazy from provision.machines.store import ClusterStore
 
 _MAX_SIZE = 64 << 20
 PASSPHRASE_VARIABLE = "PROVISION_PASSPHRASE"
@@ -90,12 +88,9 @@ def export_(
     content = f"the access of {person}" if person else "everything"
     click.echo(f"exported {content} for cluster {exported.cluster.name} to {file}", err=file == "-")
     if exported.own_keys:
-        click.echo(
-            Notice.warning(
-                f"your own SSH key for {', '.join(exported.own_keys)} is not exported; run "
-                "`provision cluster grant NAME` to give somebody else access with another key"
-            ),
-            err=True,
+        warn(
+            f"your own SSH key for {', '.join(exported.own_keys)} is not exported; run "
+            "`provision cluster grant NAME` to give somebody else access with another key"
         )
 
 
@@ -145,40 +140,28 @@ def import_(
         f"imported cluster {cluster.name} with {quantity(len(cluster.endpoints), 'node')}, {owner}"
     )
     if take_over and (unaware := ", ".join(announce(cluster))):
-        click.echo(
-            Notice.warning(
-                f"{unaware} did not answer; the next command that changes the cluster "
-                "records the new managing workspace there"
-            ),
-            err=True,
+        warn(
+            f"{unaware} did not answer; the next command that changes the cluster "
+            "records the new managing workspace there"
         )
     if take_over and (names := ", ".join(imported.people)):
         click.echo(f"these people still have access: {names}")
     for path in imported.unreviewed:
-        click.echo(
-            Notice.warning(
-                f"{path} is encrypted, or could read files or run programs on this machine; review "
-                f"it and move it to {cluster.store.secrets.parent} before you change the nodes"
-            ),
-            err=True,
+        warn(
+            f"{path} is encrypted, or could read files or run programs on this machine; review "
+            f"it and move it to {cluster.store.secrets.parent} before you change the nodes"
         )
     if imported.keyless:
-        click.echo(
-            Notice.warning(
-                f"there is no SSH key for {', '.join(imported.keyless)}, so ssh uses your "
-                "default keys; use --ssh-key FILE to select another one"
-            ),
-            err=True,
+        warn(
+            f"there is no SSH key for {', '.join(imported.keyless)}, so ssh uses your "
+            "default keys; use --ssh-key FILE to select another one"
         )
     if imported.without_proxy:
         addresses = " ".join(cluster.endpoints[name].address for name in imported.without_proxy)
-        click.echo(
-            Notice.warning(
-                f"the owner reaches {', '.join(imported.without_proxy)} with a ProxyCommand, "
-                f"which is never imported; if you need one, add it to ~/.ssh/config under `Host "
-                f"{addresses}`"
-            ),
-            err=True,
+        warn(
+            f"the owner reaches {', '.join(imported.without_proxy)} with a ProxyCommand, "
+            f"which is never imported; if you need one, add it to ~/.ssh/config under `Host "
+            f"{addresses}`"
         )
     node = next(iter(cluster.endpoints))
     steps(
@@ -225,8 +208,7 @@ def reclaim_(
         settings(ctx).workspace,
         settings(ctx).cluster,
         read_servers(
-            servers or declared_servers(project, None, settings(ctx)),
-            ClusterStore(settings(ctx).workspace, settings(ctx).cluster),
+            servers or declared_servers(project, None, settings(ctx)), settings(ctx).store
         ),
         driver_options={**project.driver_options, **pairs(driver_options, "--driver-option")},
         project=project,

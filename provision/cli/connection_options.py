@@ -1,13 +1,12 @@
 """Connection options of `provision play`, with the names that ansible-playbook uses."""
 
-from collections.abc import Callable
-from typing import Any
-
 import click
 
+from provision.cli.groups import combined
 from provision.cli.password_options import without_duplicates
 
-_CONNECTION = (
+connection_options = combined(
+    without_duplicates,
     click.option("-u", "--user", metavar="USER", help="User to log in as."),
     click.option(
         "--private-key", "--key-file", type=click.Path(), metavar="FILE", help="Key to log in with."
@@ -46,7 +45,7 @@ _CONNECTION = (
 )
 
 _FILE = click.Path(dir_okay=False)
-_SCHEDULER = (
+scheduler_options = combined(
     click.option(
         "--scheduler",
         metavar="ADDRESS",
@@ -66,17 +65,4 @@ _SCHEDULER = (
         "--scheduler-key", type=_FILE, metavar="FILE", help="Key of the client certificate."
     ),
 )
-
-
-def connection_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the connection options."""
-    for option in reversed(_CONNECTION):
-        function = option(function)
-    return without_duplicates(function)
-
-
-def scheduler_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the options of a Dask cluster."""
-    for option in reversed(_SCHEDULER):
-        function = option(function)
-    return function
+"""Adds the options of a Dask cluster."""

@@ -1,11 +1,10 @@
 """Options that all commands accept, before or after the command's name."""
 
 import os
-from collections.abc import Callable
-from typing import Any
 
 import click
 
+from provision.cli.groups import combined
 from provision.cli.password_options import password_options
 from provision.errors import ProvisionError
 from provision.invocation.invocation import Invocation
@@ -61,45 +60,45 @@ def _disable_color(ctx: click.Context, _: click.Parameter, value: bool) -> None:
     use_colors(is_on=settings(ctx).color is not False)
 
 
-def extra_vars_option[F: Callable[..., Any]](function: F) -> F:
-    """Add the repeatable -e option. ``parse_extra_vars`` reads it."""
-    return click.option(
-        "-e",
-        "--extra-vars",
-        multiple=True,
-        metavar="VARS",
-        help="Variables: key=value pairs, YAML or JSON, or @FILE. Repeatable.",
-    )(function)
+extra_vars_option = click.option(
+    "-e",
+    "--extra-vars",
+    multiple=True,
+    metavar="VARS",
+    help="Variables: key=value pairs, YAML or JSON, or @FILE. Repeatable.",
+)
+"""Adds the repeatable -e option. ``parse_extra_vars`` reads it."""
+
+check_option = click.option(
+    "-C", "--check", is_flag=True, help="Show what would change, without changing it."
+)
 
 
-def common_options[F: Callable[..., Any]](function: F) -> F:
-    """Add --cluster, -v, --no-color and the options for passwords."""
-    function = password_options(function)
-    for option in (
-        click.option(
-            "--no-color",
-            is_flag=True,
-            expose_value=False,
-            callback=_disable_color,
-            help="Print without colors. [env: NO_COLOR]",
-        ),
-        click.option(
-            "-v",
-            "--verbose",
-            count=True,
-            expose_value=False,
-            callback=_add_verbosity,
-            help="Print more details; -vvv shows tracebacks.",
-        ),
-        click.option(
-            "--cluster",
-            metavar="NAME",
-            expose_value=False,
-            callback=_set_cluster,
-            envvar="PROVISION_CLUSTER",
-            shell_complete=complete_clusters,
-            help="Name of the cluster. [env: PROVISION_CLUSTER; default: see `provision use`]",
-        ),
-    ):
-        function = option(function)
-    return function
+common_options = combined(
+    click.option(
+        "--cluster",
+        metavar="NAME",
+        expose_value=False,
+        callback=_set_cluster,
+        envvar="PROVISION_CLUSTER",
+        shell_complete=complete_clusters,
+        help="Name of the cluster. [env: PROVISION_CLUSTER; default: see `provision use`]",
+    ),
+    click.option(
+        "-v",
+        "--verbose",
+        count=True,
+        expose_value=False,
+        callback=_add_verbosity,
+        help="Print more details; -vvv shows tracebacks.",
+    ),
+    click.option(
+        "--no-color",
+        is_flag=True,
+        expose_value=False,
+        callback=_disable_color,
+        help="Print without colors. [env: NO_COLOR]",
+    ),
+    password_options,
+)
+"""Adds --cluster, -v, --no-color and the options for passwords."""

@@ -1,6 +1,5 @@
 """provision cluster backup, backups, restore and home: look after the data of services."""
 
-import json
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict
@@ -10,6 +9,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, extra_vars_option, settings
 from provision.cli.help_sections import SectionedCommand
+from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import gated, open_swarm, yes_option
 from provision.cli.output import steps, table
 from provision.cli.repository import open_repository, password_option, repository_option
@@ -26,14 +26,12 @@ lazy from provision.data.contents import Backup, Item, entries
 lazy from provision.data.observe import observe_swarm
 lazy from provision.data.planning.move import unknown_service
 lazy from provision.data.planning.restore import RestoreRequest
-lazy from provision.machines.store import ClusterStore
 
 _PERIODS = ("last", "daily", "weekly", "monthly")
 
 _node_option = click.option(
     "--node", metavar="NODE", shell_complete=complete_nodes, help="Node that gets the data."
 )
-_json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
 
 def _keep_options(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -147,7 +145,7 @@ def _show_items(items: Sequence[Mapping[str, Any]]) -> None:
 @repository_option
 @password_option
 @click.option("--backup", "named", metavar="ID", help="List the contents of this backup.")
-@_json_option
+@json_option
 @common_options
 @click.pass_context
 def backups(
@@ -161,16 +159,15 @@ def backups(
     """List the backups in a repository, or what one has saved and left out."""
     place = open_repository(ctx, repository, password_file)
     if named:
-        store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
-        items = Backup.open(place, store, named).manifest["items"]
+        items = Backup.open(place, settings(ctx).store, named).manifest["items"]
         if as_json:
-            click.echo(json.dumps(items, indent=2))
+            print_json(items)
         else:
             _show_items(items)
         return
     rows = entries(place)
     if as_json:
-        click.echo(json.dumps(list(map(asdict, rows)), indent=2))
+        print_json(list(map(asdict, rows)))
     else:
         table(
             ("BACKUP", "TAKEN", "CLUSTER", "COMPLETE", "DATA OF"),
@@ -269,9 +266,7 @@ def restore(
         place,
         named=named,
         variables=cluster_extra_vars(extra_vars),
-        servers=read_servers(servers, ClusterStore(options.workspace, options.cluster))
-        if servers
-        else (),
+        servers=read_servers(servers, options.store) if servers else (),
         driver=driver,
         timeout=rebuilding.START_TIMEOUT if timeout is None else timeout,
         start_services=start_services,
@@ -285,7 +280,7 @@ def restore(
 @click.option("--move", is_flag=True, help="Copy the data to the new home.")
 @click.option("--empty", is_flag=True, help="Start without the data. Present files are renamed.")
 @yes_option
-@_json_option
+@json_option
 @click.argument("service", required=False)
 @gated
 def home(
@@ -349,19 +344,11 @@ def _show_homes(ctx: click.Context, service: str | None, *, as_json: bool) -> No
 
     rows = [known[name] for name in known if service in (None, name)]
     if as_json:
-        click.echo(
-            json.dumps(
-                [
-                    {
-                        "service": h.service,
-                        "node": h.node,
-                        "state": state(h.service),
-                        "data": h.data,
-                    }
-                    for h in rows
-                ],
-                indent=2,
-            )
+        print_json(
+            [
+                {"service": h.service, "node": h.node, "state": state(h.service), "data": h.data}
+                for h in rows
+            ]
         )
         return
     table(

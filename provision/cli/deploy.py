@@ -2,20 +2,20 @@
 
 import os
 import shlex
-from collections.abc import Callable
-from typing import Any
 
 import click
 
 from provision import hostport
-from provision.cli.context import common_options, settings
+from provision.cli.context import check_option, common_options, settings
 from provision.cli.deployed import (
     accept_losses_option,
     exec_,
     naming_cluster,
     prune_builds,
+    registry_auth_option,
     releases,
     rollback,
+    timeout_option,
 )
 from provision.cli.groups import CommandGroup
 from provision.cli.help_sections import SectionedCommand
@@ -35,18 +35,7 @@ lazy from provision.stacks import builds, commands, examples, project
 lazy from provision.stacks.commands import remove_stacks
 lazy from provision.stacks.request import DeployOptions
 
-
-def waiting_options[F: Callable[..., Any]](function: F) -> F:
-    """Add --detach and --timeout."""
-    detach = click.option("-d", "--detach", is_flag=True, help="Do not wait for the tasks.")
-    timeout = click.option(
-        "--timeout",
-        type=click.FloatRange(min=1),
-        default=300.0,
-        metavar="SECONDS",
-        help="Time limit for the tasks to start. [default: 300]",
-    )
-    return detach(timeout(function))
+_detach_option = click.option("-d", "--detach", is_flag=True, help="Do not wait for the tasks.")
 
 
 @click.group(
@@ -103,7 +92,7 @@ _STACK_HEADINGS = {
     is_flag=True,
     help="Like --build, but build on a manager even if this machine has Docker.",
 )
-@click.option("-C", "--check", is_flag=True, help="Show what would change, without changing it.")
+@check_option
 @click.option("-D", "--diff", is_flag=True, help="Show which settings change.")
 @click.option("--exit-on-change", is_flag=True, help="Exit with code 3 if something changes.")
 @click.option("--prune", is_flag=True, help="Remove services that are no longer in the files.")
@@ -116,11 +105,10 @@ _STACK_HEADINGS = {
     "deployment creates or replaces its tasks. always: at every deployment. changed: when its "
     "image has a new name or tag. never: use the tag without a digest.",
 )
-@click.option(
-    "--with-registry-auth", is_flag=True, help="Send your registry credentials to the nodes."
-)
+@registry_auth_option
 @accept_losses_option
-@waiting_options
+@_detach_option
+@timeout_option
 @click.argument("name", metavar="STACK")
 @gated_with_own_check
 def stack(
@@ -185,7 +173,7 @@ def stack(
     )
     delete_volumes = current().consent.delete_volumes
     options = DeployOptions(
-        check, prune, detach, timeout, resolve_image, with_registry_auth, delete_volumes
+        prune, detach, timeout, resolve_image, with_registry_auth, delete_volumes
     )
     cluster = open_cluster(ctx)
     with naming_cluster(ctx):
@@ -208,7 +196,8 @@ def _warn(warning: str) -> None:
 
 
 @command.command("example")
-@waiting_options
+@_detach_option
+@timeout_option
 @click.argument("example", type=click.Choice(["web", "traefik"]))
 @gated
 def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -> None:

@@ -1,12 +1,12 @@
 """provision deploy releases, rollback, prune and exec: work with a stack that is deployed."""
 
-import json
 import sys
 from contextlib import AbstractContextManager
 
 import click
 
-from provision.cli.context import common_options, settings
+from provision.cli.context import check_option, common_options, settings
+from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import gated_with_own_check, open_cluster
 from provision.cli.output import progress, table
 from provision.terminal import quantity
@@ -27,13 +27,20 @@ def _stack_name(ctx: click.Context, parameter: click.Parameter, name: str) -> st
 
 
 _stack_argument = click.argument("name", metavar="STACK", callback=_stack_name)
+timeout_option = click.option(
+    "--timeout",
+    type=click.FloatRange(min=1),
+    default=300.0,
+    metavar="SECONDS",
+    help="Time limit for the tasks to start. [default: 300]",
+)
+registry_auth_option = click.option(
+    "--with-registry-auth", is_flag=True, help="Send your registry credentials to the nodes."
+)
 accept_losses_option = click.option(
     "--delete-volumes",
     is_flag=True,
     help="Let services go on without files that they have now. Named volumes stay on their nodes.",
-)
-_check_option = click.option(
-    "-C", "--check", is_flag=True, help="Show what would change, without changing it."
 )
 
 
@@ -44,7 +51,7 @@ def naming_cluster(ctx: click.Context) -> AbstractContextManager[None]:
 
 
 @click.command("releases")
-@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@json_option
 @common_options
 @_stack_argument
 @click.pass_context
@@ -57,7 +64,7 @@ def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
     rows = [(r.number, r.time, state if r is history.current else "", r.images) for r in known]
     keys = ("release", "deployed", "state", "images")
     if as_json:
-        click.echo(json.dumps([dict(zip(keys, row, strict=True)) for row in rows], indent=2))
+        print_json([dict(zip(keys, row, strict=True)) for row in rows])
     elif rows:
         table([key.upper() for key in keys], [(str(n), t, s, ", ".join(i)) for n, t, s, i in rows])
     else:
@@ -67,18 +74,10 @@ def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
 @click.command("rollback")
 @click.option("--to", "number", type=click.IntRange(1), metavar="N", help="Number of the release.")
 @click.option("--run-jobs", is_flag=True, help="Run the release's migrations and other jobs again.")
-@click.option(
-    "--timeout",
-    type=click.FloatRange(min=1),
-    default=300.0,
-    metavar="SECONDS",
-    help="Time limit for the tasks to start. [default: 300]",
-)
-@click.option(
-    "--with-registry-auth", is_flag=True, help="Send your registry credentials to the nodes."
-)
+@timeout_option
+@registry_auth_option
 @accept_losses_option
-@_check_option
+@check_option
 @_stack_argument
 @gated_with_own_check
 def rollback(
@@ -99,7 +98,6 @@ def rollback(
     needs --delete-volumes.
     """
     options = DeployOptions(
-        check=check,
         timeout=timeout,
         with_registry_auth=with_registry_auth,
         delete_volumes=current().consent.delete_volumes,
@@ -114,7 +112,7 @@ def rollback(
 @click.option(
     "--keep", type=click.IntRange(1), metavar="N", help="Forget all but N releases first."
 )
-@_check_option
+@check_option
 @_stack_argument
 @gated_with_own_check
 def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool) -> None:

@@ -16,7 +16,6 @@ lazy from provision.cluster.commands.down import down
 lazy from provision.cluster.project.workspace import select_cluster, selected_cluster
 lazy from provision.cluster.steps.caller import current
 lazy from provision.machines.docker.guests import recorded
-lazy from provision.machines.store import ClusterStore
 
 
 @click.command("down")
@@ -41,8 +40,8 @@ def command(ctx: click.Context, /, forget: bool) -> None:
       provision down --cluster lab --yes  # remove "lab" without asking
     """
     name = settings(ctx).cluster
-    is_imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
-    platforms = recorded(ClusterStore(settings(ctx).workspace, name))
+    is_imported = settings(ctx).store.imported.exists()
+    platforms = recorded(settings(ctx).store)
     if forget and platforms:
         raise UsageError(
             f"cluster '{name}' cannot be forgotten, because it has the containers of a scenario",

@@ -95,9 +95,7 @@ def command(
         else:
             table(("DRILL", ""), rows)
         return 0
-    drills = (
-        list(DRILLS.values()) if name == ALL else [] if name == RESTORE else [_find(name, DRILLS)]
-    )
+    drills = list(DRILLS.values()) if name == ALL else [] if name == RESTORE else [_find(name)]
     if name == RESTORE and node is not None:
         raise UsageError("the drill restore rebuilds all nodes", hint="omit --node")
     if name != RESTORE and any(restore.values()):
@@ -163,13 +161,12 @@ def _restore(
     return report
 
 
-def _find(name: str, drills: Any) -> Drill:
-    if name not in drills:
-        names = [*drills, RESTORE]
+def _find(name: str) -> Drill:
+    if name not in DRILLS:
+        names = [*DRILLS, RESTORE]
         hint = did_you_mean(name, names) or f"use one of: {', '.join(names)}, {ALL}"
         raise UsageError(f"there is no drill '{name}'", hint=hint)
-    drill: Drill = drills[name]
-    return drill
+    return DRILLS[name]
 
 
 def _recording_observer(observer: Observer, record: CommandRecord) -> Observer:

@@ -1,7 +1,7 @@
 """Groups of commands, and the spellings and option rules that all commands share."""
 
 import importlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import cache
 from typing import Any
 
@@ -53,6 +53,17 @@ def _docker_hint(ctx: click.Context, name: str) -> str | None:
     if guess == "rollback":
         return "run `provision deploy rollback STACK`"
     return f"run `provision docker {DOCKER_GUESSES[guess]}`" if guess in DOCKER_GUESSES else None
+
+
+def combined[F: Callable[..., Any]](*options: Callable[[Any], Any]) -> Callable[[F], F]:
+    """Return a decorator that adds several options, as if they were written in this order."""
+
+    def add(function: F) -> F:
+        for option in reversed(options):
+            function = option(function)
+        return function
+
+    return add
 
 
 def _check_seconds(ctx: click.Context, _: click.Parameter, value: float | None) -> float | None:

@@ -1,12 +1,12 @@
 """provision monitoring: install Prometheus, show its status, and open its web interface."""
 
 import dataclasses
-import json
 
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
+from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import gated, open_cluster
 from provision.cli.output import steps, table
 from provision.printing import heading
@@ -56,7 +56,7 @@ def install(ctx: click.Context, /, node: str | None) -> None:
 
 
 @command.command("status")
-@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@json_option
 @common_options
 @click.pass_context
 def status(ctx: click.Context, /, as_json: bool) -> int:
@@ -72,7 +72,7 @@ def status(ctx: click.Context, /, as_json: bool) -> int:
             "targets": state.health,
             "alerts": [dataclasses.asdict(alert) for alert in state.alerts],
         }
-        click.echo(json.dumps(document, indent=2))
+        print_json(document)
         return 0 if state.healthy else 2
     heading(f"Prometheus on {state.prometheus.name}")
     jobs = jobs_of(state.prometheus)

@@ -1,13 +1,13 @@
 """provision node: list nodes, change their roles and availability, and remove or replace them."""
 
 import dataclasses
-import json
 
 import click
 
 from provision.cli import node_upgrade
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
+from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import (
     delete_volumes_option,
     gated,
@@ -46,7 +46,7 @@ def command() -> None:
 
 
 @command.command("ls")
-@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@json_option
 @common_options
 @click.pass_context
 def ls(ctx: click.Context, /, as_json: bool) -> None:
@@ -60,7 +60,7 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
     with open_swarm(ctx, complete=False) as operation:
         nodes = rows(operation)
     if as_json:
-        click.echo(json.dumps([dataclasses.asdict(node) for node in nodes], indent=2))
+        print_json([dataclasses.asdict(node) for node in nodes])
         return
     headers = "NODE ADDRESS SWARM STATE AVAILABILITY DOCKER CONSUL TASKS LABELS"
     table(

@@ -7,6 +7,7 @@ import click
 
 from provision import grouping, layout
 from provision.cli.context import settings
+from provision.notices import Notice
 from provision.printing import echo, paragraph
 from provision.terminal import clean
 
@@ -25,6 +26,11 @@ def progress(machine: str, line: str) -> None:
     with _lock:
         prefix = click.style(f"{clean(machine)}: ", fg="cyan") if machine else ""
         echo(f"{prefix}{clean(line)}")
+
+
+def warn(text: str) -> None:
+    """Print a warning on stderr. Unlike ``Invocation.warn``, this keeps it for no report."""
+    click.echo(Notice.warning(text), err=True)
 
 
 def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:

@@ -6,6 +6,7 @@ from typing import Any, cast
 
 import click
 
+from provision.cli.groups import combined
 from provision.invocation.invocation import Invocation
 
 _LISTED_IN = ("up", "plan", "bootstrap", "verify", "status", "down", "run")
@@ -103,31 +104,29 @@ def without_duplicates[F: Callable[..., Any]](function: F) -> F:
     return function
 
 
-def vault_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the vault password options to a command."""
-    for option in (
-        click.option(
-            "-J",
-            "--ask-vault-pass",
-            "--ask-vault-password",
-            is_flag=True,
-            help="Ask for the vault password.",
-        ),
-        click.option(
-            "--vault-id",
-            "vault_ids",
-            multiple=True,
-            metavar="ID@SOURCE",
-            help="Vault password with an ID, from a file, a script, or 'prompt'. Repeatable.",
-        ),
-        click.option(
-            "--vault-password-file",
-            "--vault-pass-file",
-            "vault_files",
-            multiple=True,
-            metavar="FILE",
-            help="File with the vault password, or a script that prints it.",
-        ),
-    ):
-        function = option(function)
-    return without_duplicates(function)
+vault_options = combined(
+    without_duplicates,
+    click.option(
+        "--vault-password-file",
+        "--vault-pass-file",
+        "vault_files",
+        multiple=True,
+        metavar="FILE",
+        help="File with the vault password, or a script that prints it.",
+    ),
+    click.option(
+        "--vault-id",
+        "vault_ids",
+        multiple=True,
+        metavar="ID@SOURCE",
+        help="Vault password with an ID, from a file, a script, or 'prompt'. Repeatable.",
+    ),
+    click.option(
+        "-J",
+        "--ask-vault-pass",
+        "--ask-vault-password",
+        is_flag=True,
+        help="Ask for the vault password.",
+    ),
+)
+"""Adds the vault password options to a command."""

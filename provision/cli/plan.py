@@ -1,12 +1,13 @@
 """provision plan: show what `up` and `bootstrap` would change, without changing anything."""
 
-import json
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 import click
 
 from provision.cli.context import common_options, extra_vars_option, settings
+from provision.cli.groups import combined
+from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import delete_volumes_option
 from provision.cli.output import node_table, steps
 from provision.cli.shape_options import require_pairs, shape_options, up_command
@@ -24,7 +25,7 @@ lazy from provision.commands.up import up_request
 lazy from provision.commands.up_options import UpOptions
 lazy from provision.verify.checks.formation import forming_step
 
-_OPTIONS = (
+up_options = combined(
     shape_options,
     click.option(
         "--driver", metavar="NAME", help="Driver that creates the machines. [default: auto]"
@@ -52,18 +53,12 @@ _OPTIONS = (
     ),
     extra_vars_option,
 )
-
-
-def up_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the options that `up` and `plan` share."""
-    for option in reversed(_OPTIONS):
-        function = option(function)
-    return function
+"""Adds the options that `up` and `plan` share."""
 
 
 @click.command("plan")
 @up_options
-@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@json_option
 @click.option("--exit-on-change", is_flag=True, help="Exit with code 3 if something would change.")
 @common_options
 @click.pass_context
@@ -95,7 +90,7 @@ def command(
     if result.reduces:
         settings(ctx).refuse_loss()
     if as_json:
-        click.echo(json.dumps(_document(name, result), indent=2))
+        print_json(_document(name, result))
     else:
         show_whole(name, result)
         if commands := _next_steps(result, options):

@@ -1,13 +1,13 @@
 """provision play: run playbooks, with the options of ansible-playbook."""
 
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import click
 
 from provision.cli.connection_options import connection_options, scheduler_options
-from provision.cli.context import common_options, extra_vars_option, settings
+from provision.cli.context import check_option, common_options, extra_vars_option, settings
+from provision.cli.groups import combined
 from provision.cli.html_report import html_file_option
 from provision.cli.inventory import sources_option
 from provision.cli.password_options import vault_options
@@ -24,16 +24,14 @@ def _validate_profile(ctx: click.Context, option: click.Parameter, value: str | 
     return value
 
 
-_OPTIONS: tuple[Callable[[Any], Any], ...] = (
+play_options = combined(
     sources_option,
     click.option("-l", "--limit", metavar="PATTERN", help="Run only on these hosts."),
     click.option(
         "-t", "--tags", multiple=True, metavar="TAGS", help="Run only tasks with these tags."
     ),
     click.option("--skip-tags", multiple=True, metavar="TAGS", help="Skip tasks with these tags."),
-    click.option(
-        "-C", "--check", is_flag=True, help="Show what would change, without changing it."
-    ),
+    check_option,
     click.option("-D", "--diff", is_flag=True, help="Show the changes in files."),
     click.option("--exit-on-change", is_flag=True, help="Exit with code 3 if something changes."),
     click.option(
@@ -97,13 +95,7 @@ _OPTIONS: tuple[Callable[[Any], Any], ...] = (
         help="Write a code quality report for GitLab.",
     ),
 )
-
-
-def play_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the options, whose values are the fields of a ``PlayRequest``."""
-    for option in reversed(_OPTIONS):
-        function = option(function)
-    return function
+"""Adds the options, whose values are the fields of a ``PlayRequest``."""
 
 
 @click.command("play")

@@ -10,6 +10,15 @@ from provision.cli.operation import (
 from provision.cli.output import steps
 lazy from provision.cluster.commands import power
 
+health_timeout_option = click.option(
+    "--timeout",
+    type=click.IntRange(min=1),
+    default=180,
+    metavar="SECONDS",
+    show_default=True,
+    help="Time for each health check to pass.",
+)
+
 
 @click.command("stop")
 @delete_volumes_option
@@ -30,14 +39,7 @@ def stop(ctx: click.Context, /) -> None:
 
 
 @click.command("start")
-@click.option(
-    "--timeout",
-    type=click.IntRange(min=1),
-    default=180,
-    metavar="SECONDS",
-    show_default=True,
-    help="Time for each health check to pass.",
-)
+@health_timeout_option
 @gated
 def start(ctx: click.Context, /, timeout: int) -> None:
     """Start all machines, and wait until the cluster is healthy.

@@ -12,7 +12,6 @@ from provision.errors import DataError, UsageError
 from provision.invocation.vault_passwords import password_from
 lazy from provision.data.restic import Repository, location
 lazy from provision.inventory.vault import DEFAULT_ID, Vault, is_encrypted
-lazy from provision.machines.store import ClusterStore
 
 repository_option = click.option(
     "-r",
@@ -39,7 +38,7 @@ def open_repository(
     ctx: click.Context, named: str | None, file: str | None, *, creates: bool = False
 ) -> Repository:
     """Return the repository that the options name, and ask for its password if necessary."""
-    place = location(ClusterStore(settings(ctx).workspace, settings(ctx).cluster), named)
+    place = location(settings(ctx).store, named)
     password = _password(place, file, creates=creates)
     return Repository(place, password, partial(click.echo, err=True))
 

@@ -8,7 +8,13 @@ from typing import Any
 
 import click
 
-from provision.cli.context import common_options, complete_nodes, extra_vars_option, settings
+from provision.cli.context import (
+    check_option,
+    common_options,
+    complete_nodes,
+    extra_vars_option,
+    settings,
+)
 from provision.cli.inventory import sources_option
 from provision.commands.cluster_inventory import (
     WholeInventory,
@@ -53,7 +59,7 @@ _COMMANDS = frozenset({"command", "raw", "script", "shell"})
 @click.option("-f", "--forks", type=click.IntRange(1), metavar="N",
               help="Number of hosts to run on in parallel. [default: 50]")  # fmt: skip
 @click.option("-o", "--one-line", is_flag=True, help="Print one line per host.")
-@click.option("-C", "--check", is_flag=True, help="Show what would change, without changing it.")
+@check_option
 @click.option("-D", "--diff", is_flag=True, help="Show the changes in files.")
 @extra_vars_option
 @common_options

@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from provision.cli.groups import combined
 from provision.cluster.model import sizes
 from provision.errors import UsageError
 
@@ -33,10 +34,12 @@ IMAGE_HELP = (
     "or #sha512=HEX."
 )
 
-AUTOLOCK_HELP = (
-    "Require the swarm's key when a manager restarts. Warning: while autolock is on, you cannot "
-    "recover from a lost quorum. A backup that you take with autolock on cannot restore the "
-    "swarm's services. [default: unchanged]"
+autolock_option = click.option(
+    "--autolock/--no-autolock",
+    default=None,
+    help="Require the swarm's key when a manager restarts. Warning: while autolock is on, you "
+    "cannot recover from a lost quorum. A backup that you take with autolock on cannot restore the "
+    "swarm's services. [default: unchanged]",
 )
 
 
@@ -55,7 +58,7 @@ def require_pairs(
     return texts
 
 
-_OPTIONS = (
+shape_options = combined(
     click.argument("servers", nargs=-1, metavar="[SERVER]..."),
     click.option(
         "--create",
@@ -121,24 +124,14 @@ _OPTIONS = (
         default=None,
         help="Run Consul without TLS and ACLs, for throw-away labs. [default: secure]",
     ),
-    click.option(
-        "--autolock/--no-autolock",
-        default=None,
-        help=AUTOLOCK_HELP,
-    ),
+    autolock_option,
     click.option(
         "--drain-managers/--no-drain-managers",
         default=None,
         help="Run no tasks on managers. [default: managers run tasks]",
     ),
 )
-
-
-def shape_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the options that describe a cluster."""
-    for option in reversed(_OPTIONS):
-        function = option(function)
-    return function
+"""Adds the options that describe a cluster."""
 
 
 def up_command(options: Mapping[str, Any]) -> str:

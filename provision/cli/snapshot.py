@@ -1,13 +1,13 @@
 """provision snapshot: save all machines of a cluster, and go back to them."""
 
-import json
-
 import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.groups import CommandGroup
+from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import gated, yes_option
 from provision.cli.output import steps, table
+from provision.cli.power import health_timeout_option
 from provision.notices import Notice
 from provision.terminal import clean
 lazy from provision import grouping
@@ -51,14 +51,7 @@ def save(ctx: click.Context, /, name: str, force: bool) -> None:
 @command.command("restore")
 @click.argument("name")
 @yes_option
-@click.option(
-    "--timeout",
-    type=click.IntRange(min=1),
-    default=180,
-    metavar="SECONDS",
-    show_default=True,
-    help="Time for each health check to pass.",
-)
+@health_timeout_option
 @gated
 def restore(ctx: click.Context, /, name: str, timeout: int) -> None:
     """Go back to the snapshot NAME, and discard all newer data.
@@ -76,7 +69,7 @@ def restore(ctx: click.Context, /, name: str, timeout: int) -> None:
 
 
 @command.command("ls")
-@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@json_option
 @common_options
 @click.pass_context
 def ls(ctx: click.Context, /, as_json: bool) -> None:
@@ -91,7 +84,7 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
     snapshots.sort(key=lambda saved: saved.created)
     if as_json:
         fields = ("name", "created", "version", "machines")
-        click.echo(json.dumps([{f: getattr(s, f) for f in fields} for s in snapshots], indent=2))
+        print_json([{f: getattr(s, f) for f in fields} for s in snapshots])
     elif snapshots:
         rows = [(s.name, s.created, grouping.names(s.machines)) for s in snapshots]
         table(("NAME", "CREATED", "MACHINES"), rows)

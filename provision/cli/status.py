@@ -1,6 +1,5 @@
 """provision status: show the nodes, the services, the failed checks, and how to repair them."""
 
-import json
 import time
 from collections import Counter
 from dataclasses import asdict
@@ -10,6 +9,7 @@ import click
 
 from provision import grouping
 from provision.cli.context import common_options, settings
+from provision.cli.json_output import json_option, print_json
 from provision.cli.output import node_table, steps, table
 from provision.notices import Notice
 from provision.printing import heading, paragraph
@@ -31,7 +31,7 @@ _PLAIN_FIELDS = ("name", "address", "state", "system", "problem")
 
 
 @click.command("status")
-@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@json_option
 @click.option("-w", "--watch", is_flag=True, help="Refresh until Ctrl-C is pressed.")
 @common_options
 @click.pass_context
@@ -57,7 +57,7 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
             if watch:
                 click.clear()
             if as_json:
-                click.echo(json.dumps(_document(cluster_status), indent=2))
+                print_json(_document(cluster_status))
             else:
                 _show(cluster_status, settings(ctx))
             if not watch:

@@ -1,6 +1,5 @@
 """provision swarm: manage the swarm's tokens, certificates, autolock, upgrades and backups."""
 
-import json
 import os
 from collections.abc import Sequence
 from pathlib import Path
@@ -9,6 +8,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
+from provision.cli.json_output import json_option, print_json
 from provision.cli.operation import (
     gated,
     gated_with_own_check,
@@ -16,12 +16,11 @@ from provision.cli.operation import (
     open_swarm,
     yes_option,
 )
-from provision.cli.output import steps, table
+from provision.cli.output import steps, table, warn
 from provision.cli.password_options import vault_options
 from provision.cli.repository import vault_to_read, vault_to_write
 from provision.invocation.ansible_cfg import read_settings
 from provision.invocation.vault_passwords import configured_vault, vault_from
-from provision.notices import Notice
 lazy from provision.access.swarm import answering_manager, members
 lazy from provision.cluster.commands import swarm
 lazy from provision.cluster.swarm.backup import read_backup
@@ -48,7 +47,7 @@ def command() -> None:
 @command.command("tokens")
 @role_argument
 @click.option("--show", is_flag=True, help="Show the tokens in full.")
-@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@json_option
 @common_options
 @click.pass_context
 def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
@@ -65,7 +64,7 @@ def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
         if role in (name, "both")
     }
     if as_json:
-        click.echo(json.dumps({"address": join_tokens.address, "tokens": visible_tokens}, indent=2))
+        print_json({"address": join_tokens.address, "tokens": visible_tokens})
         return
     table(("ROLE", "TOKEN"), list(visible_tokens.items()))
     click.echo(
@@ -112,12 +111,9 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     click.echo(f"autolock is {state}")
     if state == "on":
         click.echo(f"the unlock key is in {secrets}; keep a copy of it in another place")
-        click.echo(
-            Notice.warning(
-                "with autolock, the swarm cannot be recovered after a loss of quorum, and "
-                "backups cannot save its services"
-            ),
-            err=True,
+        warn(
+            "with autolock, the swarm cannot be recovered after a loss of quorum, and "
+            "backups cannot save its services"
         )
 
 

@@ -1,7 +1,7 @@
 """The options that `provision test` and `provision rehearse` share."""
 
 import itertools
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 from pathlib import Path
@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from provision.cli.context import common_options, extra_vars_option, settings
-from provision.cli.groups import with_conventions
+from provision.cli.groups import combined, with_conventions
 from provision.cli.operation import terminal_prompt
 from provision.cli.password_options import take_passwords
 from provision.cli.plan import show, up_options
@@ -23,7 +23,7 @@ lazy from provision.invocation.vault_passwords import vault_from
 lazy from provision.machines.releases import release
 lazy from provision.testing.request import TrialOptions
 
-_OPTIONS = (
+trial_options = combined(
     click.option("--plain", is_flag=True, help="Create nodes without Docker and Consul."),
     click.option(
         "--up",
@@ -74,13 +74,7 @@ _OPTIONS = (
     ),
     extra_vars_option,
 )
-
-
-def trial_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the options that ``read_options`` reads."""
-    for option in reversed(_OPTIONS):
-        function = option(function)
-    return function
+"""Adds the options that ``read_options`` reads."""
 
 
 # These read the words that users write for `play` and `up`, and run nothing.

@@ -3,8 +3,8 @@
 import click
 
 from provision.cli.context import common_options, complete_clusters, settings
+from provision.cli.output import warn
 from provision.errors import UsageError, did_you_mean
-from provision.notices import Notice
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.project.project_file import FILE
 lazy from provision.cluster.project.workspace import select_cluster, workspaces
@@ -36,7 +36,4 @@ def command(ctx: click.Context, /, name: str | None) -> None:
     options = settings(ctx)
     if options.cluster != name:
         reason = "PROVISION_CLUSTER" if options.named else f"./{FILE}"
-        click.echo(
-            Notice.warning(f"{reason} has priority, so commands still use {options.cluster} here"),
-            err=True,
-        )
+        warn(f"{reason} has priority, so commands still use {options.cluster} here")

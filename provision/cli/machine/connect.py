@@ -31,7 +31,6 @@ lazy from provision.cluster.connections.reach import require_engine, run, shell
 lazy from provision.cluster.credentials import docker_tls
 lazy from provision.machines.docker.guests import log_in
 lazy from provision.machines.driver import ENGINE_PORT
-lazy from provision.machines.store import ClusterStore
 
 
 @click.command(
@@ -54,8 +53,7 @@ def ssh(
       provision ssh swarm-node-1      # open a shell
       provision ssh 1 docker node ls  # run a command on the first node
     """
-    store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
-    if not forwards and (code := log_in(store, name, remote)) is not None:
+    if not forwards and (code := log_in(settings(ctx).store, name, remote)) is not None:
         return code
     options = [argument for spec in forwards for argument in ("-L", spec)]
     return shell(find_machine(ctx, name), options, remote)
@@ -78,8 +76,7 @@ def scp(
 
     SOURCE and TARGET are local paths or MACHINE:PATH.
     """
-    store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
-    if (code := platforms.copy(store, source, target)) is not None:
+    if (code := platforms.copy(settings(ctx).store, source, target)) is not None:
         return code
     machines: list[ClusterMachine] = []
 

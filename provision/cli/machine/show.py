@@ -43,6 +43,10 @@ _COLUMNS = {
     "ERRORS": "Error",
 }
 
+_format_option = click.option(
+    "-f", "--format", "template", metavar="TEMPLATE", help="Go template, such as {{.Name}}."
+)
+
 
 @click.command("ls")
 @click.option("-q", "--quiet", is_flag=True, help="Print only names.")
@@ -53,9 +57,7 @@ _COLUMNS = {
     metavar="KEY=VALUE",
     help="Filter by driver, state, name (a regular expression), label, or cluster. Repeatable.",
 )
-@click.option(
-    "-f", "--format", "template", metavar="TEMPLATE", help="Go template, such as {{.Name}}."
-)
+@_format_option
 @click.option("-t", "--timeout", type=float, default=10, show_default=True, metavar="SECONDS",
               help="Time to wait for each machine to respond.")  # fmt: skip
 @json_option
@@ -189,9 +191,7 @@ def status(ctx: click.Context, /, name: str | None) -> None:
 
 
 @click.command("inspect")
-@click.option(
-    "-f", "--format", "template", metavar="TEMPLATE", help="Go template, such as {{.Name}}."
-)
+@_format_option
 @name_argument
 @common_options
 @click.pass_context
