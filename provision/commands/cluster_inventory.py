@@ -76,11 +76,11 @@ def default_sources(options: Invocation) -> list[str]:
         if configured_sources and not _has_priority(options, configured_sources):
             return list(configured_sources)
         if options.cluster not in ClusterStore.names(options.workspace):
-            error = no_such_cluster(ClusterStore(options.workspace, options.cluster))
+            error = no_such_cluster(options.store)
             echo(f"[WARNING]: {error}, so only localhost is available", error=True)
             echo(f"hint: {error.hint}, or use -i to select an inventory", error=True)
             return []
-    store = ClusterStore(options.workspace, options.cluster)
+    store = options.store
     platforms = [*map(str, store.directory.glob(places.PLATFORMS_FILE))]
     if platforms and not store.state_file.exists():
         return platforms
@@ -138,8 +138,8 @@ def load_completed(
     return inventory
 
 
-def _rehearsal_at(source: str) -> Cluster | None:
-    """Return the rehearsal whose inventory file this is."""
+def _cluster_at(source: str) -> Cluster | None:
+    """Return the cluster whose inventory file this is."""
     path = Path(os.path.realpath(source))
     if path.name != places.INVENTORY or not path.with_name("state.json").is_file():
         return None
@@ -147,10 +147,15 @@ def _rehearsal_at(source: str) -> Cluster | None:
     if places.cluster_folder(workspace, name) != path.parent:
         return None
     try:
-        cluster = Cluster.open_for_playbooks(workspace, name)
+        return Cluster.open_for_playbooks(workspace, name)
     except DataError:  # Playbooks may be the way to look at a cluster with a damaged state.
         return None
-    return cluster if cluster.declaration.rehearsed_inventory else None
+
+
+def _rehearsal_at(source: str) -> Cluster | None:
+    """Return the rehearsal whose inventory file this is."""
+    cluster = _cluster_at(source)
+    return cluster if cluster and cluster.declaration.rehearsed_inventory else None
 
 
 def add_users_inventories(inventory: Inventory, whole: WholeInventory | None = None) -> None:
@@ -164,20 +169,11 @@ def add_users_inventories(inventory: Inventory, whole: WholeInventory | None = N
     """
     if len(inventory.sources) > 1:  # The user has chosen the other hosts with -i.
         whole = None
-    for path in (Path(os.path.realpath(text)) for text in inventory.sources):
-        if path.name == places.INVENTORY and path.with_name("state.json").is_file():
-            workspace, name = path.parents[2], path.parent.name
-            if places.cluster_folder(workspace, name) == path.parent:
-                _complete(inventory, workspace, name, whole)
+    for cluster in filter(None, map(_cluster_at, inventory.sources)):
+        _complete(inventory, cluster, whole)
 
 
-def _complete(
-    inventory: Inventory, workspace: Path, name: str, whole: WholeInventory | None
-) -> None:
-    try:
-        cluster = Cluster.open_for_playbooks(workspace, name)
-    except DataError:  # Playbooks may be the way to look at a cluster with a damaged state.
-        return
+def _complete(inventory: Inventory, cluster: Cluster, whole: WholeInventory | None) -> None:
     given = passwords.current()
     given.vault = given.vault or inventory.vault
     cluster.set_connections(inventory)
@@ -297,7 +293,7 @@ def rehearsed_inventory(options: Invocation, sources: Sequence[str]) -> str | No
         return vaults.rehearsed_inventory(cluster.store) if cluster else None
     if not is_rehearsal(options):
         return None
-    return vaults.rehearsed_inventory(ClusterStore(options.workspace, options.cluster))
+    return vaults.rehearsed_inventory(options.store)
 
 
 def guarded(inventory: Inventory, playbooks: Sequence[Playbook]) -> AbstractContextManager[None]:
@@ -441,7 +437,7 @@ def _stored_nodes(options: Invocation) -> list[dict[str, Any]]:
 
 def _stored_declaration(options: Invocation) -> Mapping[str, Any]:
     try:
-        state = ClusterStore(options.workspace, options.cluster).read()
+        state = options.store.read()
     except ProvisionError:  # A playbook with an inventory of its own needs no cluster.
         return {}
     return state.declaration if state else {}

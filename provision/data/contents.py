@@ -164,9 +164,7 @@ def entries(repository: Repository) -> list[Entry]:
     return list(map(Entry.of, repository.snapshots(BACKUP)))
 
 
-def candidates(
-    repository: Repository, store: ClusterStore, named: str | None, service: str | None = None
-) -> list[Entry]:
+def candidates(repository: Repository, store: ClusterStore, named: str | None) -> list[Entry]:
     """Return the named backup, or the cluster's: its own before a namesake's, the latest first.
 
     Raises:
@@ -176,7 +174,6 @@ def candidates(
         entry
         for entry in reversed(entries(repository))
         if (entry.id == named[:8] if named else entry.cluster == store.name)
-        and service in (None, *entry.services)
     ]
     if not matches:
         subject = named or f"of cluster '{store.name}'"
@@ -232,16 +229,10 @@ class Backup:
     manifest: Mapping[str, Any]
 
     @classmethod
-    def open(
-        cls,
-        repository: Repository,
-        store: ClusterStore,
-        named: str | None,
-        service: str | None = None,
-    ) -> Backup:
-        """Open the named backup, or the cluster's latest one that has a service's data."""
-        backup = cls.read(repository, candidates(repository, store, named, service)[0])
-        if not (named or service or backup.entry.is_complete or backup.manifest.get("can_rebuild")):
+    def open(cls, repository: Repository, store: ClusterStore, named: str | None) -> Backup:
+        """Open the named backup, or the cluster's latest one."""
+        backup = cls.read(repository, candidates(repository, store, named)[0])
+        if not (named or backup.entry.is_complete or backup.manifest.get("can_rebuild")):
             raise UsageError(f"the latest {backup.entry}, is incomplete", hint=_choice(repository))
         return backup
 

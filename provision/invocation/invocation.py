@@ -18,7 +18,7 @@ from provision.invocation.environment import Environment
 from provision.notices import Notice, kept_by
 from provision.printing import echo, next_steps
 from provision.terminal import clean
-lazy from provision.cluster.connections.machine_lookup import ClusterMachine
+lazy from provision.cluster.executor.other_project import guard
 lazy from provision.cluster.project.project_file import ProjectFile, read_project_file
 lazy from provision.cluster.project.workspace import own_workspace, selected_cluster, workspace
 lazy from provision.invocation.ansible_cfg import (
@@ -26,7 +26,7 @@ lazy from provision.invocation.ansible_cfg import (
     read_settings,
     tolerating_duplicate_keys,
 )
-lazy from provision.invocation.other_project import applicable_file, declared_workspace, refuse_loss
+lazy from provision.invocation.other_project import applicable_file, declared_workspace
 lazy from provision.machines.store import ClusterStore
 lazy from provision.report.command_output import CommandOutput, command_output
 
@@ -172,9 +172,9 @@ class Invocation:
         """Return whether --cluster, PROVISION_CLUSTER or `provision use` names the cluster."""
         return self.named is not None or (self.file.name is None and bool(selected_cluster()))
 
-    def refuse_loss(self, machines: Sequence[ClusterMachine] | None = None) -> None:
+    def refuse_loss(self) -> None:
         """Refuse another project's cluster as the executor would, for commands that only plan."""
-        refuse_loss(self, machines)
+        guard(self, self.store)
 
     def warn(self, text: str) -> None:
         """Print a warning once."""

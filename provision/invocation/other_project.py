@@ -1,13 +1,12 @@
 """Decide which workspace and provision.yaml apply if another project has the cluster's name."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from provision.cluster.executor.other_project import OtherProject as OtherProject
 from provision.cluster.executor.other_project import (
-    guard,
     is_gone,
     is_meant,
     warn_of,
@@ -19,7 +18,6 @@ from provision.cluster.project.workspace import own_workspace, workspace
 from provision.machines.places import WORKSPACE
 from provision.machines.store import ClusterStore
 lazy from provision.cluster.cluster import Cluster
-lazy from provision.cluster.connections.machine_lookup import ClusterMachine
 lazy from provision.cluster.steps.caller import Selection, current
 
 _SWITCHES = ("insecure_consul", "has_consul", "autolock", "drain_managers")
@@ -67,20 +65,6 @@ def applicable_file(options: Selection, switches: Mapping[str, Any]) -> ProjectF
         raise other.refusal(f"replace its settings ({', '.join(settings)})")
     warn_of(options, other)
     return file
-
-
-def refuse_loss(options: Selection, machines: Iterable[ClusterMachine] | None = None) -> None:
-    """Refuse to remove nodes or data of another project's cluster that the user has not named.
-
-    Parameters:
-        machines: check their clusters instead of the selected one.
-
-    Raises:
-        UsageError: the cluster belongs to another project.
-    """
-    selected = ClusterStore(options.workspace, options.cluster)
-    for store in [selected] if machines is None else [m.cluster.store for m in machines]:
-        guard(options, store)
 
 
 def admit_machine(options: Selection, cluster: str) -> None:

@@ -104,13 +104,11 @@ def remove_stacks(cluster: Cluster, names: Sequence[str]) -> None:
 
 def remove_stack(cluster: Cluster, name: str) -> bool:
     """Remove a stack, wait until its last task has stopped, and return whether it existed."""
-    options = DeployOptions(current().check, delete_volumes=current().consent.delete_volumes)
+    options = DeployOptions(delete_volumes=current().consent.delete_volumes)
     request = StackRequest(Stack(name, [], [], [], [], []), options)
-    look, planner = (
-        partial(observe, request=request),
-        partial(removal.plan_removal, request=request),
-    )
-    return bool(execute(cluster, name, look, planner, request.options).actions)
+    look = partial(observe, request=request)
+    planner = partial(removal.plan_removal, request=request)
+    return bool(execute(cluster, name, look, planner, options).actions)
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +129,7 @@ class RemoveStack(CheckableStep[Operation]):
 def prune(cluster: Cluster, name: str, keep: int) -> int:
     """Forget all but some releases, remove the stack's unneeded builds, and return their number."""
     planner = partial(removal.plan_pruning, keep=keep)
-    plan = execute(cluster, name, observe_builds, planner, DeployOptions(current().check))
+    plan = execute(cluster, name, observe_builds, planner, DeployOptions())
     return sum(isinstance(step, RemoveImage) for step in plan.steps)
 
 

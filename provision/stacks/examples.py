@@ -4,7 +4,7 @@ import os
 import secrets
 import tempfile
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from provision import pins
@@ -27,7 +27,6 @@ from provision.docker_types import ServiceSpec
 from provision.errors import UsageError
 from provision.resources import resource
 from provision.stacks import commands, project
-from provision.stacks.example_images import APPLETS as APPLETS
 from provision.stacks.example_images import (
     BUILT_TRAEFIK,
     OFFICIAL_TRAEFIK,
@@ -132,7 +131,7 @@ class Deploy(CheckableStep[Operation]):
         commands.deploy(
             cluster,
             _stack(cluster, self.name, self.image, check=check),
-            replace(self.options, check=check),
+            self.options,
             built={self.image: None} if is_unbuilt else {},
         )
 

@@ -46,7 +46,7 @@ def execute(
         TaskFailed: Docker refuses a change, or the tasks do not run.
     """
     caller = current()
-    is_dry_run = options.check or caller.check
+    is_dry_run = caller.check
 
     def progress(line: str) -> None:
         caller.narrate(rewrite_line(line, hide))

@@ -84,16 +84,11 @@ def _runs_another(spec: ServiceSpec, content: str, engines: Mapping[str, Engine]
 
 
 def image_for_forced_update(
-    cluster: Cluster,
-    manager: Engine,
-    spec: ServiceSpec,
-    say: Callable[[str], None],
-    *,
-    check: bool = False,
+    cluster: Cluster, manager: Engine, spec: ServiceSpec, say: Callable[[str], None]
 ) -> str:
     """Return the exact name of a build that was pushed for a service, or "" if there is none.
 
-    The nodes get that name, except in a dry run. Raises ModuleFailed.
+    The nodes get that name. Raises ModuleFailed.
     """
     service, name, current = spec["Name"], pinned_name(spec), image_of(spec)
     if not name:
@@ -117,7 +112,7 @@ def image_for_forced_update(
         image = f"{name}@{digest}"
     elif is_everywhere:
         image = version_name(name, *contents)
-        for node, row in () if check else builds.items():
+        for node, row in builds.items():
             add_name(nodes.engines[node], row["Id"], image)
     else:
         if builds:

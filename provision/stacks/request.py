@@ -11,7 +11,6 @@ class DeployOptions:
     """Options of a deployment.
 
     Parameters:
-        check: do a dry run.
         prune: remove services of the stack that are not in the files.
         detach: do not wait for the tasks.
         timeout: seconds to wait for the tasks.
@@ -19,7 +18,6 @@ class DeployOptions:
         delete_volumes: let services go on without files that they have now.
     """
 
-    check: bool = False
     prune: bool = False
     detach: bool = False
     timeout: float = 300.0

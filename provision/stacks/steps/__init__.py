@@ -17,3 +17,12 @@ class Step(step.Step[Nodes]):
     """
 
     reports_itself: ClassVar[bool] = False
+
+
+class QuietStep(Step):
+    """A step without a description, which not even a dry run lists."""
+
+    reports_itself = True
+
+    def describe(self) -> str:
+        return ""

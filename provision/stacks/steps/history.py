@@ -10,20 +10,13 @@ from provision.errors import TaskFailed
 from provision.notices import Notice
 from provision.stacks.nodes import Nodes
 from provision.stacks.releases import History
-from provision.stacks.steps import Step
+from provision.stacks.steps import QuietStep
 from provision.stacks.steps.objects import Remove
 from provision.stacks.steps.waiting import AwaitHealth, AwaitPorts
 
 
-class _Bookkeeping(Step):
-    reports_itself = True
-
-    def describe(self) -> str:
-        return ""
-
-
 @dataclass(frozen=True)
-class RecordFirst(_Bookkeeping):
+class RecordFirst(QuietStep):
     """Give a stack that runs without a release its first one, if it keeps running for a while."""
 
     specs: Mapping[str, ServiceSpec] = field(repr=False)
@@ -37,7 +30,7 @@ class RecordFirst(_Bookkeeping):
 
 
 @dataclass(frozen=True)
-class Amend(_Bookkeeping):
+class Amend(QuietStep):
     """Add to the releases what has turned out since their deployments.
 
     Parameters:
@@ -55,7 +48,7 @@ class Amend(_Bookkeeping):
 
 
 @dataclass(frozen=True)
-class Select(_Bookkeeping):
+class Select(QuietStep):
     """Record which release is current, and whether it runs. None keeps the current one."""
 
     number: int | None
@@ -68,7 +61,7 @@ class Select(_Bookkeeping):
 
 
 @dataclass(frozen=True)
-class Record(_Bookkeeping):
+class Record(QuietStep):
     """Record that services work as they are now.
 
     Parameters:

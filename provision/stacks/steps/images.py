@@ -16,7 +16,7 @@ from provision.notices import Notice
 from provision.stacks.image_lookup import find_or_pull
 from provision.stacks.nodes import Nodes
 from provision.stacks.specs import mounts
-from provision.stacks.steps import Step
+from provision.stacks.steps import QuietStep, Step
 
 
 @dataclass(frozen=True)
@@ -79,14 +79,10 @@ class NameImage(Step):
 
 
 @dataclass(frozen=True)
-class ForgetPush(Step):
+class ForgetPush(QuietStep):
     """Remove the mark of a push, so that a forced update does not undo a later rollback."""
 
     name: str
-    reports_itself = True
-
-    def describe(self) -> str:
-        return ""
 
     def run(self, nodes: Nodes) -> None:
         def forget(engine: Engine) -> None:
@@ -125,14 +121,10 @@ class RemoveImage(Step):
 
 
 @dataclass(frozen=True)
-class NoteVolumes(Step):
+class NoteVolumes(QuietStep):
     """Name the unmounted ``VOLUME``s of images that no node had before their tasks started."""
 
     specs: Sequence[ServiceSpec] = field(repr=False)
-    reports_itself = True
-
-    def describe(self) -> str:
-        return ""
 
     def run(self, nodes: Nodes) -> None:
         images = ((spec, find_or_pull(nodes, image_of(spec))) for spec in self.specs)

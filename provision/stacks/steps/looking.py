@@ -17,18 +17,14 @@ from provision.stacks.nodes import Nodes
 from provision.stacks.observe import read_container
 from provision.stacks.snapshot import Container, StackSnapshot
 from provision.stacks.specs import stack_of
-from provision.stacks.steps import Step
+from provision.stacks.steps import QuietStep
 
 
 @dataclass(frozen=True)
-class RecordUsage(Step):
+class RecordUsage(QuietStep):
     """Store a stack's ``Usage``, or remove its record if it is empty."""
 
     usage: Usage
-    reports_itself = True
-
-    def describe(self) -> str:
-        return ""
 
     def run(self, nodes: Nodes) -> None:
         usage, engine = self.usage, nodes.manager
@@ -44,7 +40,7 @@ class RecordUsage(Step):
 
 
 @dataclass(frozen=True)
-class LookAgain(Step):
+class LookAgain(QuietStep):
     """Fail if the stack's tasks no longer see files that the user has not given up.
 
     Parameters:
@@ -57,10 +53,6 @@ class LookAgain(Step):
     named: Collection[tuple[str, str]]
     accepts_losses: bool = False
     renamed: Mapping[str, str] = field(default_factory=dict)
-    reports_itself = True
-
-    def describe(self) -> str:
-        return ""
 
     def run(self, nodes: Nodes) -> None:
         snapshot = self.before

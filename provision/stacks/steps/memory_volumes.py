@@ -9,7 +9,7 @@ from provision.agent.docker.engine_api import Engine, EngineError, segment
 from provision.cluster.model.changes import Effect, Kind, Verb
 from provision.errors import TaskFailed
 from provision.stacks.nodes import Nodes
-from provision.stacks.steps import Step
+from provision.stacks.steps import QuietStep, Step
 
 
 def carrier_of(volume: str) -> str:
@@ -18,7 +18,7 @@ def carrier_of(volume: str) -> str:
 
 
 @dataclass(frozen=True)
-class HoldFiles(Step):
+class HoldFiles(QuietStep):
     """Keep the files of a tmpfs volume in memory while its containers stop.
 
     The carrier, which is still empty, tells the next plan that this node has the files.
@@ -27,10 +27,6 @@ class HoldFiles(Step):
     node: str
     volume: str
     mountpoint: str
-    reports_itself = True
-
-    def describe(self) -> str:
-        return ""
 
     def run(self, nodes: Nodes) -> None:
         nodes.engines[self.node].post("/volumes/create", {"Name": carrier_of(self.volume)})

@@ -16,6 +16,7 @@ from provision.access.view import ClusterView
 from provision.agent.docker.connection import connect
 from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleTask
+from provision.cluster.steps.caller import Caller, calling
 from provision.errors import TaskFailed
 from provision.stacks import commands, executor
 from provision.stacks.project import read_stack
@@ -113,9 +114,10 @@ def test_neither_the_module_nor_the_command_shows_values(
     engine.answers["GET", "/networks"] = (200, json.dumps(networks).encode())
     engine.answers["GET", "/tasks"] = engine.answers["GET", "/nodes"] = (200, b"[]")
 
-    def command(**flags: bool) -> dict[str, Any]:
+    def command(*, check: bool = False, **flags: bool) -> dict[str, Any]:
         options = DeployOptions(resolve_image="never", **flags)
-        return commands.deploy(cluster, stack, options)
+        with calling(Caller(check=check)):
+            return commands.deploy(cluster, stack, options)
 
     engine.answers["POST", "/services/create"] = (400, {"message": "bad canary-new"})
     failure = str(deploy(project, engine, str(file)).results("a"))
