@@ -17,8 +17,7 @@ class CopyImages(Step[Operation]):
         return "copy images to the nodes"
 
     def run(self, operation: Operation, /) -> None:
-        with operation.as_plain_lines():
-            push.copy_to_new_nodes(operation.cluster)
+        push.copy_to_new_nodes(operation.cluster)
 
 
 @dataclass(frozen=True, slots=True)

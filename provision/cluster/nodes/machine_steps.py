@@ -146,12 +146,11 @@ class Release(_MachineStep):
 
     def run(self, operation: Operation, /) -> None:
         cluster = operation.cluster
-        with operation.as_plain_lines():
-            self._end_access(operation)
-            if self.opens_ports:
-                port_restriction.remove(cluster, operation.sessions, self.names)
-            for name in self.names:
-                ownership.release_server(cluster, name)
+        self._end_access(operation)
+        if self.opens_ports:
+            port_restriction.remove(cluster, operation.sessions, self.names)
+        for name in self.names:
+            ownership.release_server(cluster, name)
 
     def _end_access(self, operation: Operation) -> None:
         """Remove keys and authorities, because `cluster revoke` does not reach a former node."""

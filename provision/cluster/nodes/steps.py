@@ -262,8 +262,7 @@ class UpdateRemaining(NodeStep):
 
     def run(self, operation: Operation, /) -> None:
         pins.release(operation, wait=0)  # An interrupted replacement may have pinned services.
-        with operation.as_plain_lines():
-            port_restriction.follow_removal(operation.cluster, operation.sessions)
+        port_restriction.follow_removal(operation.cluster, operation.sessions)
         update_consul(operation)
 
 

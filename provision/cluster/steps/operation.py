@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -103,12 +103,6 @@ class Operation:
         """Show lines and playbooks in a phase, and yield this operation for use in the block."""
         with changed(progress=phase.progress, subscribers=[phase]):
             yield replace(self, progress=partial(phase.progress, ""))
-
-    def as_plain_lines(self) -> AbstractContextManager[None]:
-        """Show the block's lines about machines as this operation's, each after the name."""
-        return changed(
-            progress=lambda name, line: self.progress(f"{name}: {line}" if name else line)
-        )
 
     @property
     def view(self) -> ClusterView:

@@ -13,6 +13,7 @@ from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
 from provision.machines import host_keys, ssh_login
 from provision.machines.ssh_greeting import fingerprint
+from provision.report.command_output import CommandOutput
 
 KEYS = "root/.ssh/authorized_keys"
 OWN_LINES = "ssh-ed25519 AAAA owner\n", "ssh-ed25519 BBBB added later\n"
@@ -135,6 +136,19 @@ def test_down_refuses_while_a_server_with_granted_keys_does_not_answer(form):
     assert "may accept ann" in lab.run("node remove --force lab-node-3 --yes --delete-volumes")
     lab.run("down --yes")
     assert " ann\n" not in lab[2].read(KEYS)
+
+
+def test_warnings_about_a_removed_server_name_it_and_reach_the_reports(form, monkeypatch):
+    lab = form(driver="static")
+    grant(lab)
+    lab[3].power(on=False)
+    reported = []
+    monkeypatch.setattr(CommandOutput, "keep", lambda _, notice: reported.append(notice))
+    output = lab.run("node remove --force lab-node-3 --yes --delete-volumes")
+    warning = "warning: lab-node-3: the server did not answer, and may accept ann"
+    assert warning in output
+    assert "lab-node-3: warning:" not in output
+    assert any(notice.startswith(warning) for notice in reported)
 
 
 def test_the_port_of_an_engine_that_cannot_restart_is_closed(form):

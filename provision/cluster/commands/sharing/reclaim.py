@@ -205,10 +205,7 @@ class _EndLostGrants(Step[Operation]):
     def run(self, operation: Operation, /) -> None:
         cluster, grants = operation.cluster, Grants(operation.cluster.store).all()
         keep = [key for grant in grants if not grant.revoked for key in grant.ssh_keys]
-        with operation.as_plain_lines():
-            server_access.remove_granted_keys(
-                cluster, operation.sessions, cluster.endpoints, keep=keep
-            )
+        server_access.remove_granted_keys(cluster, operation.sessions, cluster.endpoints, keep=keep)
 
 
 @dataclass(frozen=True, slots=True)
