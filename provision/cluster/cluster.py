@@ -112,18 +112,13 @@ class Cluster:
     def open(cls, workspace: Path, name: str) -> Cluster:
         """Open a cluster for reading. Raises UsageError if it does not exist."""
         store = ClusterStore(workspace, name)
-        state = store.read()
-        if state is None:
-            raise no_such_cluster(store)
-        return cls.from_state(store, state)
+        return cls.from_state(store, saved_state(store))
 
     @classmethod
     def open_for_playbooks(cls, workspace: Path, name: str) -> Cluster:
         """Open a cluster like ``open``, but import its driver only when something calls it."""
         store = ClusterStore(workspace, name)
-        state = store.read()
-        if state is None:
-            raise no_such_cluster(store)
+        state = saved_state(store)
         return cls._from_state(store, state, lambda *stored: cast(Driver, _LazyDriver(*stored)))
 
     @classmethod
@@ -138,10 +133,7 @@ class Cluster:
         if not store.state_file.exists():
             raise no_such_cluster(store)
         with store.lock():
-            state = store.read()
-            if state is None:
-                raise no_such_cluster(store)
-            yield cls.from_state(store, state)
+            yield cls.from_state(store, saved_state(store))
 
     @classmethod
     def from_state(cls, store: ClusterStore, state: ClusterState) -> Cluster:
@@ -487,6 +479,13 @@ def no_such_cluster(store: ClusterStore) -> NoSuchCluster:
         hint=(None if is_declared else did_you_mean(store.name, names))
         or f"run `provision up` to create it{existing_hint}",
     )
+
+
+def saved_state(store: ClusterStore) -> ClusterState:
+    """Return a cluster's state. Raises NoSuchCluster if it has none."""
+    if (state := store.read()) is None:
+        raise no_such_cluster(store)
+    return state
 
 
 def driver_of(declaration: Declaration, name: str, options: Mapping[str, str]) -> Driver:

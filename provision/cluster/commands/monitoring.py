@@ -79,7 +79,6 @@ class MonitoringSnapshot:
 
     host: Node
     previous: str
-    has_consul: bool
     survey: Survey
 
 
@@ -93,14 +92,13 @@ def observe(operation: Operation, node: str | None) -> MonitoringSnapshot:
     cluster = operation.cluster
     first_manager = operation.view.managers[0]
     host = cluster.node(node) if node else _saved_prometheus_node(cluster) or first_manager
-    has_consul = cluster.has_consul
-    operation.require([consul.leader if has_consul else swarm.active])
+    operation.require([consul.leader if cluster.has_consul else swarm.active])
     monitored = replace(cluster, variables={**cluster.variables, "monitoring": True})
     survey = look(monitored, operation.sessions, parts=expected_restarts.PARTS)
     if any(answer.docker.get("conflicts") for answer in survey.nodes.values()):
         docker.refuse(monitored, survey)
     previous = str(_read_variables(cluster.store).get("monitoring_host") or "")
-    return MonitoringSnapshot(host, previous, has_consul, survey)
+    return MonitoringSnapshot(host, previous, survey)
 
 
 def plan(snapshot: MonitoringSnapshot) -> list[Step[Operation]]:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from provision import grouping, whole_file
 from provision.cluster import servers, snapshot_files
-from provision.cluster.cluster import Cluster, stored_declaration
+from provision.cluster.cluster import Cluster, saved_state, stored_declaration
 from provision.cluster.commands import power
 from provision.cluster.commands.sharing.after_restore import apply_present_grants
 from provision.cluster.connections.each_machine import on_each_machine, raise_failures
@@ -153,9 +153,7 @@ class Restore(Step[Operation]):
         Destroy(self.existing, absent=absent).run(operation)
         # The saved grants would bring revoked people back.
         snapshot_files.restore_directory(store, self.saved, keep=grants.FOLDERS)
-        state = store.read()
-        assert state is not None
-        cluster = Cluster.from_state(store, state)
+        cluster = Cluster.from_state(store, saved_state(store))
         specs = {spec.name: spec for spec in cluster.declaration.specs()}
         driver, cluster_spec = _driver(cluster), cluster.spec
 

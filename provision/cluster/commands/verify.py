@@ -1,7 +1,6 @@
 """`provision verify`: check that a cluster works."""
 
 import os
-import re
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -63,7 +62,11 @@ def verify(
     Raises:
         UsageError: the cluster or some of its machines do not exist, or no check was selected.
     """
-    _refuse_bad_options(paths, groups, builtin=builtin)
+    if not builtin and not paths:
+        raise UsageError(
+            "there is nothing to run without the built-in checks",
+            hint="name your own tests, as in `provision verify --no-builtin tests/`",
+        )
     store = ClusterStore(workspace, name)
     platforms = [] if builtin else list(guests.recorded(store))
 
@@ -152,23 +155,6 @@ def verify(
         )
         image_build.result()
         return verdict
-
-
-def _refuse_bad_options(
-    paths: Sequence[Path | str], groups: Sequence[str], *, builtin: bool
-) -> None:
-    if not builtin and not paths:
-        raise UsageError(
-            "there is nothing to run without the built-in checks",
-            hint="name your own tests, as in `provision verify --no-builtin tests/`",
-        )
-    for group in groups:
-        is_one_name = re.fullmatch(r"\w[\w-]*", group) is not None
-        if not is_one_name or group == "ungrouped":
-            raise UsageError(
-                f"cannot add the nodes to the group {group!r}",
-                hint="name one group, such as web; repeat --group for more",
-            )
 
 
 def _lasting_faults(explanations: Explanations, check: str, subject: str) -> list[Fault]:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from datetime import datetime
 
 from provision.access import snapshot
+from provision.access.swarm import has_leader
 from provision.access.view import ClusterView, NoAnswer
 from provision.agent.cluster import swarm_lock
 from provision.cluster.executor import lock
@@ -26,7 +27,7 @@ def _holder_in_swarm(view: ClusterView) -> str:
     states = snapshot.of_all(view, "dockerd")
     for manager in (node for node in view.managers if node.name in states):
         docker = states[manager.name].docker
-        if not docker.swarm.get("ControlAvailable") or docker.swarm.get("Error"):
+        if not has_leader(docker.swarm):
             continue
         for row in swarm_lock.locks(view.engine(manager, "list the locks")):
             holder, renewed = row["Spec"]["Labels"], datetime.fromisoformat(row["UpdatedAt"])

@@ -12,7 +12,7 @@ from typing import Any
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import NoAnswer
 from provision.cluster import snapshot_files
-from provision.cluster.cluster import Cluster, no_such_cluster
+from provision.cluster.cluster import Cluster, saved_state
 from provision.cluster.executor import other_project, unfinished
 from provision.cluster.executor.approval import Approval, carry_out, dry_run
 from provision.cluster.executor.cluster_lock import ClusterLock, Managers, NoManager
@@ -173,9 +173,7 @@ class Execution:
     def read_cluster(self) -> Cluster:
         """Return the cluster as it is saved now. Raises UsageError if it is absent or imported."""
         self.store.require_home()
-        if (state := self.store.read()) is None:
-            raise no_such_cluster(self.store)
-        return Cluster.from_state(self.store, state)
+        return Cluster.from_state(self.store, saved_state(self.store))
 
     @cached_property
     def stopped(self) -> dict[str, str]:

@@ -45,7 +45,8 @@ class Stop(_MachineStep):
         return f"{'kill' if self.kill else 'stop'} {grouping.names(self.names)}"
 
     def look_again(self, operation: Operation, /) -> Sequence[Effect]:
-        return list(of_power_off(look_at(_on_machines(operation), self.answering), self.names))
+        machines = replace(operation, cluster=operation.cluster.as_machines())
+        return list(of_power_off(look_at(machines, self.answering), self.names))
 
     def run(self, operation: Operation, /) -> list[str]:
         cluster = operation.cluster.as_machines()
@@ -272,7 +273,3 @@ def _disconnect(operation: Operation, name: str) -> None:
     cluster = operation.cluster.as_machines()
     if name in cluster.endpoints and operation.sessions.has_reached(name):
         operation.sessions.reset(cluster.target(name))
-
-
-def _on_machines(operation: Operation) -> Operation:
-    return replace(operation, cluster=operation.cluster.as_machines())

@@ -9,7 +9,7 @@ Each change of an availability sets a label in the same request, so that it can 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from provision.access.swarm import Member, members, swarm_of
+from provision.access.swarm import Member, has_leader, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.steps.operation import SETTLE_TIMEOUT, Operation
 from provision.errors import MachineError
@@ -34,8 +34,7 @@ def manager_of(view: ClusterView, identity: str, last: Node) -> Node | None:
     managers_first = sorted(view.nodes, key=lambda node: node.swarm != "manager")
     for node in sorted(managers_first, key=lambda node: node.name == last.name):
         try:
-            swarm = swarm_of(view, node)
-            has_quorum = swarm.get("ControlAvailable") and not swarm.get("Error")
+            has_quorum = has_leader(swarm_of(view, node))
             if has_quorum and any(entry.id == identity for entry in members(view, node)):
                 return node
         except NoAnswer:

@@ -20,7 +20,7 @@ from provision.cluster import journal
 from provision.cluster.placement.rules import PIN, pin_of, pinned, unpinned
 from provision.cluster.placement.updates import amend, update
 from provision.cluster.steps.operation import Operation
-from provision.docker_types import as_tasks
+from provision.docker_types import as_tasks, replicas
 from provision.notices import Notice
 from provision.terminal import clean, quantity
 from provision.verify.checks.base import Check
@@ -99,10 +99,9 @@ def _unpin_if_running(
     """Unpin a service if enough of its replicas are back, and return whether they are."""
     homes = Counter(pin_of(service.spec)["homes"])
     running = _settled_replicas(operation, manager, service)
-    replicas = (service.spec["Mode"].get("Replicated") or {}).get("Replicas", 0)
     # No task returns to a host that has left the cluster, or after the service was scaled down.
     on_remaining_hosts = sum(count for host, count in homes.items() if host in hosts)
-    expected = min(replicas, on_remaining_hosts)
+    expected = min(replicas(service.spec) or 0, on_remaining_hosts)
     if running.total() < expected:
         return False
     engine = operation.view.engine(manager, f"update service {service.name}")

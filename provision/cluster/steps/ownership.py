@@ -31,18 +31,13 @@ from provision.transport.pool import SessionPool
 from provision.transport.session import Sessions
 
 
-def require_owner(cluster: Cluster, sessions: Sessions, *, check: bool = False) -> None:
+def require_owner(cluster: Cluster, sessions: Sessions) -> None:
     """Refuse a locked cluster that this workspace must not change, and mark its nodes.
-
-    Parameters:
-        check: do not write marks.
 
     Raises:
         UsageError: as for ``survey_own_nodes``. Nothing was changed.
     """
-    survey = survey_own_nodes(cluster, sessions)
-    if not check:
-        mark_own_nodes(cluster, sessions, survey)
+    mark_own_nodes(cluster, sessions, survey_own_nodes(cluster, sessions))
 
 
 def survey_own_nodes(cluster: Cluster, sessions: Sessions) -> Survey:

@@ -91,12 +91,7 @@ def observe(operation: Operation, file: Path, name: str | None) -> Source:
 
 
 def save(
-    operation: Operation,
-    file: Path,
-    *,
-    node: Node | None = None,
-    vault: Vault | None = None,
-    running: bool = False,
+    operation: Operation, file: Path, *, node: Node | None = None, vault: Vault | None = None
 ) -> About:
     """Save the state of a manager. Its containers keep running.
 
@@ -105,7 +100,6 @@ def save(
             the owner can read it.
         node: the manager. The default is one that is not the leader.
         vault: encrypts the backup in a format that ``ansible-vault`` can decrypt.
-        running: has no effect, because Docker never stops.
 
     Raises:
         UsageError: the file cannot be written, or the node is not a manager.

@@ -252,8 +252,8 @@ def force_new_cluster(operation: Operation, node: Node, *, drain: bool = False) 
 
 def remove_members(
     operation: Operation, manager: Node, is_removed: Callable[[Member], bool]
-) -> list[str]:
-    """Remove nodes from the swarm, and return their names.
+) -> None:
+    """Remove nodes from the swarm.
 
     Parameters:
         is_removed: returns whether to remove a node.
@@ -264,7 +264,6 @@ def remove_members(
         operation.module(manager, "docker_swarm", args)
     if names := sorted(member.name or member.id for member in removed_members):
         operation.progress(f"removed from the swarm: {', '.join(names)}")
-    return names
 
 
 def _leads(operation: Operation, node: Node) -> bool:

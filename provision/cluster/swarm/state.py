@@ -148,22 +148,12 @@ def read_membership(operation: Operation, node: Node) -> Membership:
     return Membership(node, state, version, identity, max(map(int, times), default=0), is_locked)
 
 
-def copy_from(
-    operation: Operation,
-    node: Node,
-    target: IO[bytes],
-    *,
-    running: bool = False,
-    paused: bool = False,
-) -> None:
+def copy_from(operation: Operation, node: Node, target: IO[bytes]) -> None:
     """Copy a node's swarm directory to a tar.gz file.
 
     A systemd unit on the node pauses the Engine's process for the copy and resumes it, even if this
     command is interrupted. Containers keep running. The copy is like the files after a crash, which
     Raft is made for.
-
-    Parameters:
-        running, paused: have no effect.
 
     Raises:
         MachineError: the copy failed. The Engine has been resumed.

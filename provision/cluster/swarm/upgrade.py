@@ -14,7 +14,6 @@ from dataclasses import dataclass
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
 from provision.agent.cluster import upgrades
-from provision.cluster.model.quorum import Quorum
 from provision.cluster.node_variables import proxy_environment, setting
 from provision.cluster.placement import hold
 from provision.cluster.steps.operation import Operation
@@ -22,7 +21,7 @@ from provision.cluster.steps.playbooks import TASK_TIMEOUT
 from provision.cluster.steps.step import Step
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import is_idle
-from provision.cluster.swarm import autolock, rolling
+from provision.cluster.swarm import autolock, departure, rolling
 from provision.cluster.swarm.after_restart import interrupted
 from provision.cluster.swarm.drain import look_at
 from provision.errors import MachineError, ProvisionError, UsageError
@@ -80,10 +79,9 @@ def observe(operation: Operation, started: Collection[str] = ()) -> rolling.Roll
     view = operation.view
     if not (unfinished := {*started, *(node.name for node in interrupted(view))}):
         operation.require(operation.checks())
-    entries = members(view, answering_manager(view))
-    managers = {entry.name: entry.reachability == "reachable" for entry in entries if entry.manager}
+    managers = departure.quorum(members(view, answering_manager(view)))
     survey = look_at(operation, operation.cluster.endpoints)
-    return rolling.RollingSnapshot(survey, unfinished, [Quorum("managers", managers)])
+    return rolling.RollingSnapshot(survey, unfinished, [managers])
 
 
 def locked_by_restart(operation: Operation) -> str:

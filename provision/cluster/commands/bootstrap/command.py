@@ -48,7 +48,6 @@ def bootstrap(
         MachineError: a port is blocked, a playbook failed, or a check did not pass in time.
     """
     changes: dict[str, Any] = {k: v for k, v in (declared or {}).items() if v is not None}
-    check = current().check
 
     def steps(execution: Execution) -> list[Step[Operation]]:
         cluster = execution.cluster
@@ -60,8 +59,8 @@ def bootstrap(
         declaration = dataclasses.replace(cluster.declaration, **changes)
         with current().output.phase("Connections"):
             snapshot = observe(operation, declaration, parts)
-        attempt = Attempt(execution.cleanup, check, snapshot.is_new, skip_network_check)
-        in_turn = bool(changes) or check
+        attempt = Attempt(execution.cleanup, snapshot.is_new, skip_network_check)
+        in_turn = bool(changes) or current().check
         return plan(snapshot, declaration, parts, attempt, in_turn=in_turn)
 
     execute(workspace, name, steps)

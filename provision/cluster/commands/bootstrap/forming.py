@@ -16,6 +16,7 @@ from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.images.probe import build_probe_image
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.steps import ownership
+from provision.cluster.steps.caller import current
 from provision.cluster.steps.operation import Operation
 from provision.cluster.steps.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.survey import network_check
@@ -48,7 +49,7 @@ class Attempt:
 
     Parameters:
         cleanup: ends after the last step.
-        check, skip_network_check: as for ``bootstrap``.
+        skip_network_check: as for ``bootstrap``.
         is_new: whether Consul is declared, and had never been formed before this command.
         runs: the playbooks that ran, successfully or not.
         consul_started: set once Consul has started. The swarm waits for it, because a node runs one
@@ -57,7 +58,6 @@ class Attempt:
     """
 
     cleanup: ExitStack
-    check: bool
     is_new: bool
     skip_network_check: bool
     runs: list[RunFinished] = field(default_factory=list)
@@ -98,17 +98,17 @@ def form_consul(operation: Operation, attempt: Attempt, output: PhaseOutput) -> 
         if failed:
             _name_causes(view, output)
             return
-        repairs.extend(reconcile(view, view.servers[0], check=attempt.check))
+        repairs.extend(reconcile(view, view.servers[0], check=current().check))
         for line in summary(repairs):
             output.progress(
-                "", Notice.note(f"{'to repair' if attempt.check else 'repaired'}: {line}")
+                "", Notice.note(f"{'to repair' if current().check else 'repaired'}: {line}")
             )
 
     try:
         _form(operation, attempt, output, "consul", repair, subscribers=[note_election])
     finally:
         attempt.consul_started.set()
-    if attempt.check:
+    if current().check:
         with suppress(MachineError):  # A dry run has not started Consul.
             repair()
     else:
@@ -150,7 +150,7 @@ def _join(
     cluster, view = operation.cluster, operation.view
     newcomers.require_capable_role(cluster)
     try_ports(operation, attempt, output, ["consul"], is_forming=True)
-    if not attempt.check:
+    if not current().check:
         ownership.record_forming(cluster, operation.sessions, ["consul"])
         # After an interruption, a node may have an agent, but no token or name server yet.
         journal.CONSUL_JOIN.write(cluster.store, "\n".join(joining.new))
@@ -159,11 +159,11 @@ def _join(
         ["consul"],
         sessions=operation.sessions,
         subscribers=[output],
-        check=attempt.check,
+        check=current().check,
         variables={newcomers.VARIABLE: list(joining.new)},
         limit=[*joining.members, *joining.new],
     )
-    if attempt.check:
+    if current().check:
         return
     if servers := [server for server in view.servers if server.name in joining.members]:
         reconcile(view, servers[0], restart=False)  # A new node may have the name of a lost one.
@@ -186,7 +186,7 @@ def form_swarm(operation: Operation, attempt: Attempt, output: PhaseOutput) -> N
         lambda failed: _save_unlock_key(operation, failed=failed),
     )
     cluster = operation.cluster
-    if attempt.is_new and not attempt.check and cluster.capabilities.uses_node_images:
+    if attempt.is_new and not current().check and cluster.capabilities.uses_node_images:
         # `verify` needs this image, and the nodes are idle until Consul has a leader.
         build_probe_image(cluster, operation.view, operation.sessions)
     output.result = f"{_roles(operation, 'manager', 'worker')}, {output.changes}"
@@ -203,7 +203,7 @@ def _form(
     attempt: Attempt,
     output: PhaseOutput,
     part: str,
-    afterwards: Callable[[bool], None] = lambda failed: None,
+    afterwards: Callable[[bool], None],
     subscribers: Sequence[Subscriber] = (),
 ) -> None:
     """Run the playbook of a part and wait until its checks pass.
@@ -218,16 +218,16 @@ def _form(
                 [part],
                 sessions=operation.sessions,
                 subscribers=[output, *subscribers],
-                check=attempt.check,
+                check=current().check,
                 variables={network_check.MTU_VARIABLE: attempt.mtu} if attempt.mtu else None,
             )
     except PlaybookFailed as error:
         attempt.runs.append(error.run)
-        if not attempt.check:
+        if not current().check:
             afterwards(True)
         raise
     attempt.runs.append(run)
-    if not attempt.check:
+    if not current().check:
         afterwards(False)
         operation.cluster.save()
         _wait(operation, attempt, output, part)

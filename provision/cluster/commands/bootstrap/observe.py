@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from provision import grouping
 from provision.access import snapshot
-from provision.access.swarm import members
+from provision.access.swarm import has_leader, members
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster import journal
 from provision.cluster.commands.bootstrap import obstacles
@@ -39,7 +39,7 @@ def observe(
     for cause in causes:
         operation.progress(Notice.warning(f"bootstrap cannot repair this: {cause}"))
     swarms = {node: state.docker.swarm for node, state in states.items()}
-    working = [n for n, s in swarms.items() if s.get("ControlAvailable") and not s.get("Error")]
+    working = [node for node, swarm in swarms.items() if has_leader(swarm)]
     restarting, draining, unfinished = list[str](), list[str](), False
     if "swarm" in parts:
         unfinished = bool(interrupted(view))

@@ -3,6 +3,7 @@
 from abc import abstractmethod
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
 from dataclasses import dataclass, field
 from typing import ClassVar
 
@@ -69,7 +70,7 @@ class Declare(BootstrapStep):
         cluster = operation.cluster
         self.attempt.cleanup.callback(_undo_declaration, cluster, cluster.declaration, self.attempt)
         _declare(cluster, self.declaration)
-        if self.is_first and not self.attempt.check:
+        if self.is_first and not current().check:
             journal.FIRST_BOOTSTRAP.write(cluster.store)
 
 
@@ -101,7 +102,7 @@ class CheckNetwork(BootstrapStep):
         return "update the port rules, try the ports between the nodes, and measure the MTU"
 
     def apply(self, operation: Operation) -> None:
-        if not self.attempt.check:
+        if not current().check:
             port_restriction.apply(operation.cluster, operation.sessions)
         is_first = self.attempt.is_new or journal.FIRST_BOOTSTRAP.exists(operation.cluster.store)
         with current().output.phase("Network") as output:
@@ -144,8 +145,7 @@ class Form(BootstrapStep):
 
     def apply(self, operation: Operation) -> None:
         phases = {
-            p: current().output.phase(p.title(), list_changes=self.attempt.check)
-            for p in self.parts
+            p: current().output.phase(p.title(), list_changes=current().check) for p in self.parts
         }
 
         def form(part: str) -> None:
@@ -157,10 +157,12 @@ class Form(BootstrapStep):
         if "consul" not in self.parts:
             self.attempt.consul_started.set()
         with ThreadPoolExecutor() as pool:
-            others = pool.map(form, self.parts[1:])
+            # A thread without the caller would not know of a dry run.
+            others = [pool.submit(copy_context().run, form, part) for part in self.parts[1:]]
             try:
                 form(self.parts[0])
-                list(others)
+                for other in others:
+                    other.result()
             except KeyboardInterrupt:
                 operation.sessions.close()  # ends the other part
                 raise
@@ -185,7 +187,7 @@ class JoinConsul(BootstrapStep):
         return "start Consul on new nodes"
 
     def apply(self, operation: Operation) -> None:
-        with current().output.phase("Consul", list_changes=self.attempt.check) as output:
+        with current().output.phase("Consul", list_changes=current().check) as output:
             forming.join_consul(operation, self.attempt, output)
 
 
@@ -197,7 +199,7 @@ class RepairForwarding(BootstrapStep):
         return "let containers reach other machines again"
 
     def details(self) -> Sequence[str]:
-        return [f"to repair: {fault.statement}" for fault in self.faults if self.attempt.check]
+        return [f"to repair: {fault.statement}" for fault in self.faults if current().check]
 
     def apply(self, operation: Operation) -> None:
         overlay_repair.repair_forwarding(operation, self.faults)
@@ -211,7 +213,7 @@ class ResumeServices(BootstrapStep):
         return "repair overlay networks, and let services run where their data is"
 
     def details(self) -> Sequence[str]:
-        names = self.cut_off if self.attempt.check else ()
+        names = self.cut_off if current().check else ()
         return [f"to repair: {name} is cut off from the overlay networks" for name in names]
 
     def apply(self, operation: Operation) -> None:
@@ -233,7 +235,7 @@ class SaveSettings(BootstrapStep):
 
 def _undo_declaration(cluster: Cluster, previous: Declaration, attempt: Attempt) -> None:
     """At the end of the command, save the earlier declaration if no node has the new one."""
-    is_kept = not attempt.check and _may_be_applied(attempt.runs)
+    is_kept = not current().check and _may_be_applied(attempt.runs)
     if cluster.declaration != previous and not is_kept:
         _declare(cluster, previous)
 

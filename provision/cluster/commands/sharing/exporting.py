@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
+from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster, saved_state
 from provision.cluster.commands.sharing import routes, sealed, settings
 from provision.cluster.commands.sharing.origin import Origin
 from provision.cluster.credentials.grants import Grant, Grants
@@ -55,8 +55,7 @@ def export(workspace: Path, name: str, passphrase: str, person: str | None = Non
     with Cluster.open_for_change(workspace, name) as cluster:
         cluster.require_nodes()
         cluster.as_machines().require_machines()
-        state = cluster.store.read()
-        assert state is not None
+        state = saved_state(cluster.store)
         origin = Origin.of_workspace(cluster.store, person or "")
         if person is None:
             cluster.store.require_reviewed()
@@ -172,7 +171,7 @@ class Bundle:
     def dump(self) -> bytes:
         """Return the export as JSON."""
         document = {
-            "origin": {name: getattr(self.origin, name) for name in self.origin.__slots__},
+            "origin": dataclasses.asdict(self.origin),
             "state": states.dump(self.state),
             "files": dict(self.files),
             "ssh_keys": list(self.ssh_keys),

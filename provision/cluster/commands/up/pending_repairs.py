@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from provision.access import repairs, snapshot
+from provision.access.swarm import has_leader
 from provision.access.view import ClusterView, Finding, NoAnswer
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul.reconcile import reconcile
@@ -19,9 +20,7 @@ def pending_repairs(cluster: Cluster, sessions: Sessions) -> Iterator[Change]:
     """Yield a change for each repair. Without a working swarm, the playbooks report the changes."""
     view = snapshot.frozen(with_settings(cluster.view(sessions), cluster))
     swarms = [state.docker.swarm for state in snapshot.of_all(view, "dockerd").values()]
-    managers = [swarm for swarm in swarms if swarm.get("ControlAvailable")]
-    has_working_manager = any(not swarm.get("Error") for swarm in managers)
-    if not has_working_manager:
+    if not any(map(has_leader, swarms)):
         return
     manager = view.managers[0].name
     for fault in _faults(view, is_imported=cluster.store.imported.exists()):
