@@ -31,13 +31,13 @@ from provision.docker_types import (
     ServiceSpec,
     Task,
     TaskSpec,
+    constraints,
     container,
     mount_list,
+    replicas,
     service_labels,
     set_label,
 )
-from provision.docker_types import constraints as constraints
-from provision.docker_types import replicas as replicas
 from provision.errors import DataError, ProvisionError
 from provision.terminal import clean
 
