@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from provision.machines.vagrant import leftovers, networks, programs, survivors
+from provision.machines.vagrant import leftovers, networks, programs, survivors, virtualbox
 from provision.paths import is_missing
 from tests.unit.unseen import denied
 
@@ -22,7 +22,8 @@ def test_a_machine_whose_logs_cannot_be_seen_is_not_deleted(tmp_path, monkeypatc
         "showvminfo": f'VMState="poweroff"\nLogFldr="{tmp_path}/Logs"',
     }
     commands = []
-    monkeypatch.setattr(programs, "output_of", lambda command: answers[command[1]])
+    for module in (programs, virtualbox):
+        monkeypatch.setattr(module, "output_of", lambda command: answers[command[1]])
     monkeypatch.setattr(programs, "run", commands.append)
     with denied(tmp_path):
         leftovers.remove_imports()
