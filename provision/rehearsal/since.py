@@ -18,6 +18,7 @@ from provision import __version__
 from provision.cluster.project import project_folders
 from provision.commands import pipes, worker
 from provision.errors import EXIT_ABORTED, ProvisionError, UsageError
+from provision.interrupts import termination_as_interrupt
 from provision.invocation.invocation import Invocation
 from provision.notices import Notice
 from provision.printing import echo, heading
@@ -90,7 +91,10 @@ def measure(request: SinceRequest, given: Invocation) -> tuple[Passed, changes.C
         file.unlink(missing_ok=True)
     measurement = None
     try:
-        with tempfile.TemporaryDirectory(prefix="provision-since-") as scratch:
+        with (
+            termination_as_interrupt(),
+            tempfile.TemporaryDirectory(prefix="provision-since-") as scratch,
+        ):
             fresh = (
                 _on_new_machines(rehearsal, given, Path(scratch)) if request.has_leftovers else None
             )

@@ -3,13 +3,10 @@
 import os
 import secrets
 import shlex
-import signal
-import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from types import FrameType
 from typing import Any
 
 from provision.cluster.commands.down import down
@@ -18,6 +15,7 @@ from provision.cluster.inventories.links import ADDRESS_VARIABLES, CONSUL_CONFIG
 from provision.cluster.model.request import DEFAULT_NODES
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.errors import MachineError, ProvisionError
+from provision.interrupts import termination_as_interrupt, uninterrupted
 from provision.machines.driver import adopts_servers
 from provision.machines.filelock import file_lock
 from provision.machines.store import ClusterStore
@@ -26,11 +24,8 @@ from provision.terminal import clean
 
 _OTHER_SERVERS = ("consul_statsd_address", "docker_cluster_store", *ADDRESS_VARIABLES)
 _ENGINE_OPTIONS = ("engine", "engine-certificates")
-_TERMINATION = (signal.SIGTERM, signal.SIGHUP)
 _LEASES = "throwaways"
 """The workspace's folder with a file per throwaway cluster, which its process keeps locked."""
-
-_Handler = Callable[[int, FrameType | None], Any] | signal.Handlers
 
 
 @dataclass(slots=True)
@@ -62,13 +57,11 @@ def throwaway(
     while (store := ClusterStore(workspace, f"{kind}-{secrets.token_hex(5)}")).directory.exists():
         pass
     cluster = Throwaway(store)
-    fatal = [number for number in _TERMINATION if signal.getsignal(number) == signal.SIG_DFL]
-    with _handling(signal.default_int_handler, *fatal), _lease(store):
+    with termination_as_interrupt(), _lease(store):
         try:
             yield cluster
         finally:
-            # Programs that the driver starts inherit this, so Ctrl-C does not end them either.
-            with _handling(signal.SIG_IGN, signal.SIGINT, *_TERMINATION):
+            with uninterrupted():
                 if not cluster.is_kept and store.directory.exists():
                     removing(store.name)
                     wait_for_interrupted_machines()
@@ -112,16 +105,6 @@ def _remove_abandoned(workspace: Path, kind: str) -> None:
                 end_lease(store)
             except MachineError as error:
                 announce(clean(Notice.warning(f"{error.message}; {error.hint}")))
-
-
-@contextmanager
-def _handling(handler: _Handler, *numbers: int) -> Iterator[None]:
-    with ExitStack() as stack:
-        if threading.current_thread() is threading.main_thread():
-            for number in numbers:
-                if signal.getsignal(number) is not None:  # Python cannot restore a handler in C.
-                    stack.callback(signal.signal, number, signal.signal(number, handler))
-        yield
 
 
 def _remove(store: ClusterStore) -> None:

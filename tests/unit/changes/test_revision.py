@@ -1,11 +1,13 @@
 """A revision is unpacked beside the checkout, which stays as it is."""
 
+import signal
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from provision.cli.app import run
+from provision.rehearsal import since
 from provision.rehearsal.changes.revision import Revision
 
 
@@ -76,3 +78,15 @@ def test_the_fingerprint_follows_ignored_files_but_not_edits():
 def test_bad_input_is_refused_before_a_machine_exists(options, reason, capsys):
     assert run(["rehearse", "site.yml", *options.split()]) == 2
     assert reason in capsys.readouterr().err
+
+
+def test_sigterm_during_a_build_ends_like_ctrl_c(monkeypatch):
+    def build(*arguments, **options):
+        assert signal.getsignal(signal.SIGTERM) != signal.SIG_DFL
+        signal.raise_signal(signal.SIGTERM)
+
+    monkeypatch.setattr(since.worker, "call", build)
+    Path("site.yml").write_text("- hosts: all")
+    Path("hosts").write_text("web")
+    assert run(["rehearse", "site.yml", "-i", "hosts", "--since", "HEAD"]) == 99
+    assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL

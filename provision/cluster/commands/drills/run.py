@@ -1,9 +1,7 @@
 """Run drills on a cluster that allows them."""
 
-import signal
-import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -31,6 +29,7 @@ from provision.cluster.survey.effects import of_ended_tasks, of_temporary_contai
 from provision.cluster.survey.interruption import of_engine, of_tasks
 from provision.cluster.survey.model import Survey
 from provision.errors import UsageError
+from provision.interrupts import termination_as_interrupt
 from provision.transport.pool import SessionPool
 
 DRILLS: Mapping[str, Drill] = {
@@ -97,7 +96,7 @@ def run_drills(
 
     # The cluster's variables allow the disruption. The output is the observer's, and may be JSON.
     consent = Consent(yes=True, delete_volumes=current().consent.delete_volumes)
-    with _signals_as_interrupt():
+    with termination_as_interrupt():  # so that faults are repaired
         execute(workspace, name, plan, consent=consent, has_phases=False)
     return reports
 
@@ -170,17 +169,6 @@ def _run(
                 run.note("interrupted: repairing the fault")
                 raise
         return run.report(drill.name)
-
-
-@contextmanager
-def _signals_as_interrupt() -> Iterator[None]:
-    """Handle SIGTERM and SIGHUP like Ctrl-C, so that faults are repaired."""
-    with ExitStack() as stack:
-        if threading.current_thread() is threading.main_thread():
-            for number in (signal.SIGTERM, signal.SIGHUP):
-                previous = signal.signal(number, signal.default_int_handler)
-                stack.callback(signal.signal, number, previous)
-        yield
 
 
 def _target(cluster: Cluster, drills: Sequence[Drill], name: str | None) -> Node | None:
