@@ -18,7 +18,8 @@ EXIT_CODES = {
     1: "any other failure, such as a machine that cannot be created or a role that does not exist",
     2: "a task, a check or a drill failed, the command line is invalid, or a change is refused",
     3: "something changed or would change, with `--exit-on-change`",
-    4: "a host is unreachable, or a playbook, an inventory or `provision.yaml` is invalid",
+    4: "a host is unreachable, a playbook, an inventory or `provision.yaml` is invalid, or "
+    "`--limit` names an unknown host",
     5: "no play has hosts: the inventory is missing or empty, a pattern names an unknown host, or "
     "`--limit` excludes all hosts",
     EXIT_ABORTED: "the user pressed Ctrl-C or answered no",
