@@ -408,42 +408,21 @@ def test_waits_last_equally_long_where_delays_are_whole_seconds(minor, delay):
 
 
 @pytest.mark.parametrize(
-    ("own_status", "other_status", "is_joined"),
+    ("own_status", "other_status", "asked"),
     [
-        ({}, {}, True),
-        ({"leader": "10.0.0.2:8300"}, {}, False),
-        ({"runs": False}, {}, False),
-        ({}, {"servers": ["n1", "n2", "n3"]}, False),
-        ({}, {"leader": ""}, False),
+        pytest.param({}, {}, "c", id="isolated"),
+        pytest.param({"leader": "10.0.0.3:8300"}, {}, "c", id="just removed"),
+        pytest.param({"runs": False}, {}, None, id="stopped"),
+        pytest.param({}, {"servers": ["a", "b", "c"]}, None, id="member"),
+        pytest.param({}, {"leader": "", "leads": False}, None, id="no leader"),
     ],
 )
-def test_only_a_running_server_that_the_others_miss_is_reconnected(
-    own_status, other_status, is_joined
+def test_the_leader_reconnects_a_running_server_that_it_does_not_list(
+    tmp_path, own_status, other_status, asked
 ):
-    (task,) = named_tasks("consul", "stage.yml", "Reconnect a server that has joined only itself")
-    own = {"host": "n1", "runs": True, "leader": "", "servers": ["n1"]} | own_status
-    other = {"host": "n2", "leader": "10.0.0.2:8300", "servers": ["n2", "n3"]} | other_status
-    state = {
-        "consul_stage": 3,
-        "consul_stages": [3],
-        "consul_status": own,
-        "consul_statuses": [own, other],
-        "condition": "{{ " + " and ".join(f"({part})" for part in task["when"]) + " }}",
-        "delegate": task["delegate_to"],
-    }
-    assert value("condition", **state) == is_joined
-    if is_joined:
-        assert value("delegate", **state) == "n2"
-
-
-@pytest.mark.parametrize(
-    ("own_leader", "listed", "asked"),
-    [("", ["b", "c"], "c"), ("10.0.0.3:8300", ["b", "c"], "c"), ("", ["a", "b", "c"], None)],
-    ids=["isolated", "just removed", "member"],
-)
-def test_the_leader_reconnects_a_server_that_it_does_not_list(tmp_path, own_leader, listed, asked):
-    own = {"host": "a", "runs": True, "leader": own_leader, "leads": False, "servers": ["a"]}
-    leader = {"host": "c", "leader": "10.0.0.3:8300", "leads": True, "servers": listed}
+    own = {"host": "a", "runs": True, "leader": "", "leads": False, "servers": ["a"]} | own_status
+    leader = {"host": "c", "leader": "10.0.0.3:8300", "leads": True, "servers": ["b", "c"]}
+    leader |= other_status
     (task,) = named_tasks("consul", "stage.yml", "Reconnect a server that has joined only itself")
     show = {"debug": {"msg": task["delegate_to"]}, "vars": task["vars"], "when": task["when"]}
     values = {"consul_status": own, "consul_statuses": [own, leader], "consul_is_server": True}
