@@ -200,6 +200,19 @@ def test_a_dry_run_of_bootstrap_names_a_node_that_is_cut_off(lab, monkeypatch):
     assert f"to repair: {lab[2].name} is cut off" in lab.run("bootstrap --check")
 
 
+def test_a_dry_run_of_bootstrap_plays_both_parts_in_check_mode(unformed, monkeypatch):
+    unformed.form(consul=True)
+    checks = {}
+
+    def play(cluster, names, *, check, **_):
+        checks.update(dict.fromkeys(names, check))
+        return RunFinished(recap={}, duration=0, exit_code=0)
+
+    monkeypatch.setattr(forming, "run_playbooks", play)
+    unformed.run("bootstrap --check")
+    assert checks == {"consul": True, "swarm": True}
+
+
 def test_a_failed_bootstrap_names_the_consul_member_that_causes_it(unformed, monkeypatch):
     lab = unformed
     lab.form(consul=True)

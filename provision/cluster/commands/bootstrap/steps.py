@@ -157,7 +157,7 @@ class Form(BootstrapStep):
         if "consul" not in self.parts:
             self.attempt.consul_started.set()
         with ThreadPoolExecutor() as pool:
-            # A thread without the caller would not know of a dry run.
+            # The context carries the caller.
             others = [pool.submit(copy_context().run, form, part) for part in self.parts[1:]]
             try:
                 form(self.parts[0])
