@@ -3,6 +3,7 @@
 import pytest
 
 from provision.compose.service import _DEPLOY_KEYS, _SUPPORTED_KEYS, IGNORED_KEYS
+from provision.stacks.snapshot import StackSnapshot
 from tests.edits.advice import STEPS
 from tests.edits.plots import ACTIONS, HINTED, PITFALLS, Edit, Kind
 from tests.edits.settings import OWN_EDITS, SETTINGS
@@ -58,3 +59,15 @@ def test_the_oracle_notices_a_missing_refusal(
     monkeypatch.setattr(f"provision.stacks.planning.{safeguard}", replacement)
     with pytest.raises(AssertionError, match=f"^[^\n]*{verdict}"):
         tell(unformed, ([kind], False), [Edit(action)])
+
+
+def test_a_new_volume_gets_the_files_that_were_set_aside_from_a_lasting_task(unformed, monkeypatch):
+    containers_of = StackSnapshot.containers_of
+
+    def second_node_first(snapshot, service):
+        return sorted(containers_of(snapshot, service), key=lambda c: c.node != "lab-node-2")
+
+    monkeypatch.setattr(StackSnapshot, "containers_of", second_node_first)
+    # The constraint keeps the task on that node. The user then names the volume, as advised.
+    kind = Kind("below", mode="global", closes_files=True)
+    assert tell(unformed, ([kind], False), [Edit("scale", choice=1, follows=3)])["overcome"]

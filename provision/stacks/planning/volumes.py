@@ -477,6 +477,20 @@ class Volumes:
                 moves.append(move)
         return moves
 
+    def _present_volume(self, spec: ServiceSpec, container: Container, target: str) -> str:
+        """Return the volume that has the files of a container's anonymous one.
+
+        A task can outlive the deployment that has set its files aside: that one was interrupted,
+        or has changed only the constraints.
+        """
+        node, source = container.node, container.sources[target]
+        separate = _separate_name(container, target)
+        has_moved = self._snapshot.has_files(node, separate)
+        if not has_moved or self._snapshot.has_files(node, source):
+            return source
+        is_mounted = any(mount.get("Source") == separate for mount in mounts(spec).values())
+        return separate if self._is_free(separate, spec["Name"]) and not is_mounted else source
+
     def _rescue_target(
         self, spec: ServiceSpec, old: ServiceSpec, container: Container, target: str
     ) -> KeepVolume | None:
@@ -503,7 +517,8 @@ class Volumes:
         _, options = homes.driver_of(new_mount)  # A rename cannot reach a device or a quota.
         can_take_files = is_data_volume and not options and new_source not in self.renewed
         if can_take_files and not snapshot.holders(new_source):
-            return KeepVolume(node, source, new_source, data[new_source], target)
+            origin = self._present_volume(spec, container, target)
+            return KeepVolume(node, origin, new_source, data[new_source], target)
         is_for_data = (
             target in mounts(old) or _is_below_data(old, target) or is_above_data(old, target)
         )
