@@ -171,7 +171,8 @@ class _AreaReport:
         lines = result.message.splitlines()
         remaining = self.explanations.unexplained(result.area, result.findings)
         has_fault = bool(self.explanations.faults(result.area, result.node))
-        if result.findings and not remaining and has_fault and not self._output.verbosity:
+        is_explained = has_fault and bool(result.findings) and not remaining
+        if is_explained and not self._output.verbosity:
             return
         if result.node and len(self.nodes) > grouping.FEW and not self._output.verbosity:
             text = "\n".join([result.title, *lines])

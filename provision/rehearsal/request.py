@@ -122,8 +122,9 @@ def _with_machines(request: RehearsalRequest, invocation: Invocation) -> TrialOp
     play, up = request.options.play, request.options.up
     limit = up.limit or play.limit
     kept = _kept(request, invocation)
-    if not limit and request.command == "rehearse" and kept and kept.limit:
-        limit = "all"  # This undoes the limit of an earlier call.
+    has_earlier_limit = bool(kept and kept.limit)
+    if has_earlier_limit and not limit and request.command == "rehearse":
+        limit = "all"  # `up` would remember the earlier one.
     folder = next((path.parent for path in play.playbooks if path.is_file()), Path())
     up = replace(up, rehearse=True, limit=limit, playbook_folder=str(folder.absolute()))
     return replace(request.options, up=up)
