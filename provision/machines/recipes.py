@@ -11,6 +11,7 @@ from provision.resources import resource
 
 _ADDED_PACKAGES = {"resolute": ["sudo-rs"]}  # the default sudo of its servers
 _MISSING_PACKAGES = {"jammy": ["systemd-resolved"]}  # still a part of systemd
+_ONLY_ON_DEBIAN = ("ifupdown",)
 _DEBIAN_FILES = ("debian-archive-keyring", "debian.sources")
 
 
@@ -33,7 +34,8 @@ def packages(recipe: Path, release: str = "") -> list[str]:
     """Return the packages in the recipe's packages.txt."""
     lines = (recipe / "packages.txt").read_text(encoding="utf-8").splitlines()
     listed = [line.strip() for line in lines if line.strip() and not line.startswith("#")]
-    available = [name for name in listed if name not in _MISSING_PACKAGES.get(release, ())]
+    missing = [*_MISSING_PACKAGES.get(release, ()), *(_ONLY_ON_DEBIAN * is_ubuntu(release))]
+    available = [name for name in listed if name not in missing]
     return [*available, *_ADDED_PACKAGES.get(release, ())]
 
 

@@ -38,7 +38,10 @@ _MINIMAL_IMAGE = re.compile(
     r"([^/]*[.:][^/]*/)?(geerlingguy/docker-debian\d+-ansible|robertdebock/debian)([:@][^/]*)?"
 )
 """Common images for tests that add none of the following packages to the official ones."""
-_ONLY_ON_SERVERS = ("cron", "cron-daemon-common", "locales", "logrotate")
+_ONLY_ON_SERVERS = (
+    "cpio", "cron", "cron-daemon-common", "dmidecode", "fdisk", "ifupdown", "locales", "logrotate",
+    "nano", "nftables", "udev", "vim-tiny", "whiptail",
+)  # fmt: skip
 _NOT_IN_BASE_IMAGES = (
     "busybox-static", "curl", "iptables", "iputils-ping", "kmod", "less", "lsb-release", "xz-utils",
 )  # fmt: skip
