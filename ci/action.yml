@@ -13,6 +13,15 @@ inputs:
   rehearse:
     description: The inventory of your servers, which `test` then rehearses
     default: ""
+  since:
+    description: The base of the pull request, whose changes the rehearsal then measures. It needs the history of git
+    default: ""
+  comment:
+    description: Whether the measured changes become a comment, which needs the permission `pull-requests`
+    default: "true"
+  folder:
+    description: The subfolder with the project, to which all other paths are relative
+    default: ""
   artifact:
     description: Name of the artifact with the reports, which no other job of the workflow may use
     default: ""
@@ -34,6 +43,7 @@ runs:
       shell: sh
       run: echo "key=$("$GITHUB_ACTION_PATH/images.sh" key)" >> "$GITHUB_OUTPUT"
       env:
+        PROVISION_FOLDER: ${{ inputs.folder }}
         PROVISION_REHEARSE: ${{ inputs.rehearse }}
         PROVISION_UP: ${{ inputs.up }}
     - id: cache
@@ -56,6 +66,16 @@ runs:
         PROVISION_UP: ${{ inputs.up }}
         PROVISION_REHEARSE: ${{ inputs.rehearse }}
         PROVISION_TEST: ${{ inputs.test }}
+        PROVISION_SINCE: ${{ inputs.since }}
+        PROVISION_FOLDER: ${{ inputs.folder }}
+    - id: comment
+      if: ${{ !cancelled() && inputs.since && inputs.rehearse && inputs.comment == 'true' && github.event.pull_request }}
+      shell: sh
+      run: '"$GITHUB_ACTION_PATH/comment.sh" "$NUMBER" "$KEY" reports/changes.md'
+      env:
+        GH_TOKEN: ${{ github.token }}
+        NUMBER: ${{ github.event.pull_request.number }}
+        KEY: ${{ github.workflow }} ${{ github.job }} ${{ strategy.job-index }}
     # Only after a success, because a failed job may lack the baked image, and a cache cannot be replaced.
     - if: steps.images.outputs.key && steps.cache.outputs.cache-hit != 'true'
       shell: sh
@@ -70,6 +90,7 @@ runs:
       run: '"$GITHUB_ACTION_PATH/provision.sh" clean'
       env:
         PROVISION_JOB: ${{ github.job }}-${{ strategy.job-index }}
+        PROVISION_FOLDER: ${{ inputs.folder }}
     - if: always()
       uses: actions/upload-artifact@v7
       with:

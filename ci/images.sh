@@ -15,7 +15,7 @@ settings() {
   find "$source/images/node" "$source/playbooks" "$source/templates" -type f ! -name '*.pyc' -print0 |
     LC_ALL=C sort -z | xargs -0 cat
   for file in provision.yaml "${PROVISION_REHEARSE:-}"; do
-    [ ! -f "$file" ] || cat -- "$file"
+    [ ! -f "./${PROVISION_FOLDER:-}/$file" ] || cat "./${PROVISION_FOLDER:-}/$file"
   done
   printf '%s\n' "${PROVISION_REHEARSE:-}" "${PROVISION_UP:-}"
 }

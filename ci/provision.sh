@@ -11,6 +11,8 @@
 # those of `provision test`, such as `--no-idempotence`. `drift` compares the cluster with
 # provision.yaml in the current folder. Reports are written to reports/.
 # PROVISION_REHEARSE names an inventory, and makes `test` run `provision rehearse` with it.
+# PROVISION_SINCE names the base of a pull request, whose changes that rehearsal then measures.
+# PROVISION_FOLDER names the subfolder with the project. All other paths are relative to it.
 # PROVISION_ACCESS names an exported cluster for `drift`, and PROVISION_PASSPHRASE decrypts it.
 set -eu
 
@@ -48,6 +50,26 @@ if [ "$command" != drift ]; then
   export PROVISION_CLUSTER="${PROVISION_CLUSTER:-ci-$job}"
 fi
 
+reports=reports
+if [ -n "${PROVISION_FOLDER:-}" ]; then
+  reports=$PWD/reports
+  cd "./$PROVISION_FOLDER"
+fi
+
+# Print the commit on which the pull request builds. Its branch may have moved on since then.
+base_commit() {
+  base=$(git merge-base HEAD "$PROVISION_SINCE") || {
+    echo "error: the checkout lacks the history that HEAD shares with $PROVISION_SINCE" >&2
+    echo "hint: fetch the whole history, as with 'fetch-depth: 0' or 'GIT_DEPTH: 0'" >&2
+    exit 2
+  }
+  if [ "$base" = "$(git rev-parse "$PROVISION_SINCE^{commit}")" ]; then
+    echo "$PROVISION_SINCE"
+  else
+    git rev-parse --short "$base"
+  fi
+}
+
 # Succeed if the job checks the servers of an inventory that -i names, and lacks their cluster.
 checks_only_inventory() {
   [ -z "${PROVISION_ACCESS:-}" ] || return 1
@@ -67,11 +89,13 @@ checks_only_inventory() {
 case $command in
   test)
     if [ -n "${PROVISION_REHEARSE:-}" ]; then
+      since=${PROVISION_SINCE:+$(base_commit)}
       provision rehearse --on "$PROVISION_CLUSTER" --up "--yes ${PROVISION_UP:-}" \
+        ${PROVISION_FOLDER:+--reports "$reports"} ${since:+--since "$since"} \
         ${PROVISION_TEST:-} --inventory "$PROVISION_REHEARSE" -- "$@"
     else
-      provision test --on "$PROVISION_CLUSTER" --up "--yes ${PROVISION_UP:-}" ${PROVISION_TEST:-} \
-        -- "$@"
+      provision test --on "$PROVISION_CLUSTER" --up "--yes ${PROVISION_UP:-}" \
+        ${PROVISION_FOLDER:+--reports "$reports"} ${PROVISION_TEST:-} -- "$@"
     fi
     ;;
   clean)
@@ -91,8 +115,8 @@ case $command in
     [ "$status" -ne 3 ] || [ -z "${PROVISION_ACCESS:-}" ] ||
       echo "note: apply the changes in the workspace that has exported this cluster" >&2
     played=0
-    [ $# -eq 0 ] || provision play --check --diff --exit-on-change --junit reports/play.xml \
-      --html reports/play.html --code-quality reports/code-quality.json "$@" || played=$?
+    [ $# -eq 0 ] || provision play --check --diff --exit-on-change --junit "$reports/play.xml" \
+      --html "$reports/play.html" --code-quality "$reports/code-quality.json" "$@" || played=$?
     # A playbook has no hosts (5) if the drift is that its group's nodes have yet to be added.
     [ "$played" -eq 0 ] || [ "$status $played" = "3 5" ] || status=$played
     [ -z "$not_compared" ] ||

@@ -23,6 +23,9 @@ tools=$(mktemp -d)
 trap 'rm -rf "$tools"' EXIT
 trap 'exit 130' INT TERM
 
+# The project in the current folder may pin another version of uv.
+export UV_NO_CONFIG=1
+
 download() {
   sed -n '/^uv==/,/[^\\]$/p' "$source/requirements/development.txt" >"$tools/uv.txt" &&
     "${PYTHON3:-python3}" -m venv "$tools/venv" &&
@@ -36,4 +39,4 @@ if ! download >&2; then
   echo "hint: install Python $release yourself, and name it in PYTHON3 if it is not on the PATH" >&2
   exit 1
 fi
-"$tools/venv/bin/uv" python find --system --managed-python "$release"
+"$tools/venv/bin/uv" python find --no-project --system --managed-python "$release"

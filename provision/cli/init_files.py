@@ -4,12 +4,14 @@ import json
 import os
 import re
 import shlex
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 import click
 
 from provision.errors import DataError, UsageError
+lazy from provision import processes
 lazy from provision.cli import starting_substitutes
 lazy from provision.cli.ansible_repository import (
     find_inventory,
@@ -42,6 +44,8 @@ _REHEARSING_JOBS = {
     "templates/project/github.yml": "templates/project/github-rehearsal.yml",
     "templates/project/gitlab.yml": "templates/project/gitlab-rehearsal.yml",
 }
+_JOBS = (".github/workflows/cluster.yml", ".gitlab-ci.yml")
+"""These work only at the top of a repository. A Jenkins job names its file."""
 _JENKINS_SETTING = re.compile(r"  // PROVISION_REHEARSE .*\n  // (environment \{.*)")
 
 
@@ -131,42 +135,63 @@ def _write_copies(kinds: tuple[str, ...], rehearsal: Rehearsable | None) -> None
     if existing and existing.is_relative_to("inventory"):  # The examples would add hosts to it.
         click.echo("inventory exists and was not changed")
         copies = {path: copies[path] for path in copies if path not in FILES["machines"]}
+    subfolder = _git("rev-parse", "--show-prefix").removesuffix("/") if has_job(kinds) else ""
+    top = Path(*[".."] * len(Path(subfolder).parts))
     for path, source in copies.items():
         template = _REHEARSING_JOBS.get(source, source) if rehearsal else source
         text = resource(template).read_text(encoding="utf-8")
         if path == "Jenkinsfile":
-            text = _jenkinsfile(text, rehearsal)
-        elif rehearsal and source in _REHEARSING_JOBS:
-            text = _job(text, rehearsal)
-        write(path, text)
+            text = _jenkinsfile(text, rehearsal, subfolder)
+        elif path in _JOBS:
+            text = _job(text, rehearsal, subfolder)
+        write(os.path.relpath(top / path) if path in _JOBS else path, text)
 
 
-def _job(template: str, rehearsal: Rehearsable) -> str:
-    """Return a job in YAML with the project's paths in place of the examples."""
+def _git(*arguments: str) -> str:
+    """Return what git prints, or "" outside of a repository."""
+    with suppress(OSError):
+        result = processes.run(["git", *arguments], capture_output=True)
+        return "" if result.returncode else os.fsdecode(result.stdout).removesuffix("\n")
+    return ""
 
-    def quoted(path: Path) -> str:
+
+def _job(template: str, rehearsal: Rehearsable | None, subfolder: str) -> str:
+    """Return a job in YAML with the project's paths and branch in place of the examples."""
+
+    def quoted(path: Path | str) -> str:
         is_plain = re.fullmatch(r"[\w./-]+", str(path))
         return dump_data([str(path)])[2:-1] if is_plain else json.dumps(str(path))
 
-    paths = {"site.yml": rehearsal.playbook, "inventory": rehearsal.inventory}
-    return re.sub(r"(?m)(?<=: )(site\.yml|inventory)$", lambda m: quoted(paths[m[0]]), template)
+    def with_folder(play: re.Match[str]) -> str:
+        key = "folder" if play[2] == "play" else "PROVISION_FOLDER"
+        return f"{play[1]}{key}: {quoted(subfolder)}\n{play[0]}"
+
+    text = template.replace("[main]", f"[{quoted(_default_branch())}]")
+    if rehearsal:
+        paths = {"site.yml": rehearsal.playbook, "inventory": rehearsal.inventory}
+        text = re.sub(r"(?m)(?<=: )(site\.yml|inventory)$", lambda m: quoted(paths[m[0]]), text)
+    return re.sub(r"(?m)^( +)(play|PROVISION_PLAY):", with_folder, text) if subfolder else text
 
 
-def _jenkinsfile(template: str, rehearsal: Rehearsable | None) -> str:
+def _default_branch() -> str:
+    if of_remote := _git("symbolic-ref", "--short", "refs/remotes/origin/HEAD"):
+        return of_remote.removeprefix("origin/")
+    local = _git("branch", "--list", "--format=%(refname:short)", "main", "master")
+    return next(iter(local.split()), "main")
+
+
+def _jenkinsfile(template: str, rehearsal: Rehearsable | None, subfolder: str) -> str:
     """Return a project's copy. Existing jobs may run the shipped file, so that has no settings."""
-    if rehearsal is None:
-        return template
 
-    def quoted(path: Path) -> str:
+    def quoted(path: Path | str) -> str:
         return "'{}'".format(re.sub(r"(['\\])", r"\\\1", str(path)))
 
-    setting = (
-        "  environment {\n"
-        f"    PROVISION_REHEARSE = {quoted(rehearsal.inventory)}\n"
-        f"    PROVISION_PLAY = {quoted(rehearsal.playbook)}\n"
-        "  }"
-    )
-    return _JENKINS_SETTING.sub(lambda match: setting, template)
+    lines = [f"PROVISION_FOLDER = {quoted(subfolder)}"] if subfolder else []
+    if rehearsal:
+        lines.append(f"PROVISION_REHEARSE = {quoted(rehearsal.inventory)}")
+        lines.append(f"PROVISION_PLAY = {quoted(rehearsal.playbook)}")
+    setting = "\n    ".join(["  environment {", *lines]) + "\n  }"
+    return _JENKINS_SETTING.sub(lambda match: setting, template) if lines else template
 
 
 def _write_substitutes(rehearsal: Rehearsable | None, *, is_requested: bool) -> None:

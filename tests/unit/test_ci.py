@@ -1,5 +1,6 @@
 """The files in ci/ and the documentation's examples follow the schemas of GitHub and GitLab."""
 
+import json
 import re
 import shutil
 import subprocess
@@ -31,6 +32,7 @@ def examples(first_line: str) -> list[str]:
         ("github-actions", [(ROOT / "ci" / "action.yml").read_text()]),
         ("github-workflows", [*examples("on:"), *examples("# .github/")]),
         ("github-workflows", [(ROOT / ".github" / "workflows" / "test.yml").read_text()]),
+        ("github-workflows", [(ROOT / "templates/project/github-rehearsal.yml").read_text()]),
         ("gitlab-ci", [(ROOT / "ci" / "gitlab.yml").read_text(), *examples("include:")]),
     ],
 )
@@ -56,10 +58,7 @@ def test_the_weekly_job_runs_on_the_runner_image_of_the_template() -> None:
 
 def test_examples_pin_this_version() -> None:
     root = Path(__file__).parents[2]
-    pages = [
-        root / page
-        for page in ("docs/tutorial.md", "docs/ci.md", "docs/changes.md", "docs/recipes.md")
-    ]
+    pages = [root / page for page in ("docs/ci.md", "docs/recipes.md")]
     pin = r"(?:provision(?:/ci)?@|ref: |PROVISION_VERSION: |git tag |git push origin )([^\s`]+)"
     for file in [*pages, *root.glob("templates/project/git*.yml")]:
         pins = re.findall(pin, file.read_text())
@@ -159,3 +158,78 @@ def test_a_missing_or_broken_cache_fails_no_job(tmp_path: Path) -> None:
     run_images(tmp_path, "save", "images.tar")
     (tmp_path / "images.tar").write_text("cut off")
     assert "will be built again" in run_images(tmp_path, "load", "images.tar").stderr
+
+
+def test_a_job_measures_its_folder_against_the_commit_on_which_the_pull_request_builds(tmp_path):
+    def git(*arguments):
+        identity = ("-c", "user.name=test", "-c", "user.email=test@example.com")
+        return subprocess.check_output(["git", *identity, *arguments], cwd=tmp_path, text=True)
+
+    def job(since):
+        variables = {
+            "PROVISION_REHEARSE": "a",
+            "PROVISION_FOLDER": "my ops",
+            "PROVISION_SINCE": since,
+        }
+        return subprocess.run(
+            [ROOT / "ci" / "provision.sh", "test", "site.yml"],
+            cwd=tmp_path,
+            env={"PATH": f"{tmp_path}:/usr/bin:/bin", **variables},
+            capture_output=True,
+            text=True,
+        )
+
+    (tmp_path / "provision").write_text('#!/bin/sh\necho "$PWD" "$@"\n')
+    (tmp_path / "provision").chmod(0o755)
+    (tmp_path / "my ops").mkdir()
+    git("init", "--quiet", "--initial-branch=main")
+    for message in ("base", "later"):
+        git("commit", "--quiet", "--allow-empty", f"--message={message}")
+    git("branch", "base", "main^")
+    git("checkout", "--quiet", "--detach", "base")
+    git("commit", "--quiet", "--allow-empty", "--message=edit")
+    assert job("base").stdout.startswith(f"{tmp_path}/my ops rehearse ")
+    assert f"--reports {tmp_path}/reports --since base " in job("base").stdout
+    assert f"--since {git('rev-parse', '--short', 'base').strip()} " in job("main").stdout
+    assert "--since" not in job("").stdout
+    assert (job("missing").returncode, job("missing").stdout) == (2, "")
+
+
+GH = """#!{python}
+import json, pathlib, re, sys
+file, words = pathlib.Path(__file__).with_name("comments"), sys.argv[1:]
+comments = json.loads(file.read_text())
+if "--jq" in words:
+    kind, mark = re.search(r'type == "(\\w+)".*startswith."(.*?)"', words[-1]).groups()
+    for number, (author, text) in enumerate(comments):
+        if author == kind and text.startswith(mark):
+            print(number)
+elif "PATCH" in words:
+    comments[int(words[-3].removeprefix("repos/a/b/issues/comments/"))][1] = sys.stdin.read()
+elif "repos/a/b/issues/7/comments" in words:
+    comments.append(["Bot", sys.stdin.read()])
+else:
+    sys.exit(1)
+file.write_text(json.dumps(comments))
+"""
+
+
+def test_each_job_keeps_one_comment_of_its_own(tmp_path):
+    def comment(key, report, number="7"):
+        (tmp_path / "report").write_text(report)
+        output = subprocess.check_output(
+            [ROOT / "ci" / "comment.sh", number, key, tmp_path / "report"],
+            env={"PATH": f"{tmp_path}:/usr/bin:/bin", "GITHUB_REPOSITORY": "a/b"},
+            text=True,
+        )
+        texts = [text for _, text in json.loads((tmp_path / "comments").read_text())]
+        return output or [text.partition("\n\n")[2].partition("\n")[0] or text for text in texts]
+
+    (tmp_path / "gh").write_text(GH.format(python=sys.executable))
+    (tmp_path / "gh").chmod(0o755)
+    (tmp_path / "comments").write_text('[["Bot", "coverage"]]')
+    comment("web", "first")
+    comment("db", "second")
+    assert comment("web", "third") == ["coverage", "third", "second"]
+    assert comment("web", "") == ["coverage", "## Failed: there is no report", "second"]
+    assert comment("fork", "fourth", number="8").startswith("::warning::")

@@ -18,6 +18,7 @@ mkdir -p "$3/bin" && cp "$HOME/tool" "$3/bin/pip" && cp "$HOME/tool" "$3/bin/uv"
 """
 TOOL = """#!/bin/sh
 echo "${0##*/} $*" >>"$HOME/calls"
+[ "${0##*/}" != uv ] || [ -n "$UV_NO_CONFIG" ] || exit 2  # as in a project that pins another uv
 for last; do :; done
 case "$1 $2" in
   "install "*) cp "$last" "$HOME/requirements" ;;

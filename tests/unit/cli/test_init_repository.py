@@ -1,5 +1,6 @@
 """``provision init`` prepares an existing Ansible repository for rehearsals."""
 
+import subprocess
 import textwrap
 from pathlib import Path
 
@@ -53,6 +54,7 @@ def test_jobs_rehearse_and_nothing_else_is_added():
     write({"hosts": "[swarm_managers]\nweb", "web.yml": PLAY})
     assert run(["init", "--with", "github", "--with", "gitlab", "--with", "jenkins"]) == 0
     step = read(".github/workflows/cluster.yml")["jobs"]["rehearsal"]["steps"][-1]
+    assert "github.base_ref" in step["with"].pop("since")
     assert step["with"] == {"play": "web.yml", "rehearse": "hosts"}
     variables = read(".gitlab-ci.yml")["variables"]
     assert (variables["PROVISION_PLAY"], variables["PROVISION_REHEARSE"]) == ("web.yml", "hosts")
@@ -60,6 +62,21 @@ def test_jobs_rehearse_and_nothing_else_is_added():
     added = {".github", ".gitlab-ci.yml", "Jenkinsfile", "provision.yaml"}
     assert {path.name for path in Path().iterdir()} == {"hosts", "web.yml", *added}
     assert not read_project_file(Path.cwd()).sources
+
+
+def test_the_jobs_of_a_subfolder_are_at_the_top_of_its_repository(monkeypatch):
+    write({"ops/ansible/hosts": "web", "ops/ansible/site.yml": PLAY})
+    subprocess.run(["git", "init", "--quiet"], check=True)
+    remote = ("refs/remotes/origin/HEAD", "refs/remotes/origin/trunk")
+    subprocess.run(["git", "symbolic-ref", *remote], check=True)
+    with monkeypatch.context() as inside:
+        inside.chdir("ops/ansible")
+        assert run(["init", "--with", "github", "--with", "gitlab", "--with", "jenkins"]) == 0
+    workflow = read(".github/workflows/cluster.yml")
+    assert workflow["jobs"]["rehearsal"]["steps"][-1]["with"]["folder"] == "ops/ansible"
+    assert workflow[True]["push"] == {"branches": ["trunk"]}  # YAML reads `on` as true.
+    assert read(".gitlab-ci.yml")["variables"]["PROVISION_FOLDER"] == "ops/ansible"
+    assert "PROVISION_FOLDER = 'ops/ansible'" in Path("ops/ansible/Jenkinsfile").read_text()
 
 
 def test_a_job_rehearses_declared_servers_and_names_the_groups_that_they_lack(capsys):
