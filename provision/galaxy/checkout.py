@@ -84,7 +84,6 @@ class Checkout:
         ]
         collections = [
             scratch,
-            *configured.get("collections_path", ()),
             *installed,
             *configured.get("collections_path", DEFAULT_PATH),
         ]

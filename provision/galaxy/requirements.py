@@ -1,6 +1,6 @@
-"""Provide the roles and collections that a repository of playbooks requires, and lacks.
+"""Provide the roles and collections that a repository of playbooks requires.
 
-What is installed stays in use, because `provision play` and ansible-playbook would use it, too.
+What is installed stays in use if it has the required version, so that no download is needed.
 """
 
 import os
@@ -13,10 +13,10 @@ from typing import Any
 
 lazy from packaging.specifiers import InvalidSpecifier, SpecifierSet
 
-from provision.errors import DataError
+from provision.errors import DataError, UsageError
 from provision.galaxy import galaxy_cache
 from provision.galaxy.checkout import is_role
-from provision.installed_ansible import project_requirements
+from provision.installed_ansible import ansible_command, project_requirements
 from provision.invocation.ansible_cfg import AnsibleSettings
 from provision.located import load_yaml
 from provision.notices import Notice
@@ -40,34 +40,71 @@ class _Requirement:
 def of_project(
     playbook: Path, configured: AnsibleSettings, done: Collection[Path] = ()
 ) -> dict[str, str]:
-    """Install what is missing, and return Ansible's variables with which a playbook finds it.
+    """Install what is needed, and return Ansible's variables with which a playbook finds it.
 
     Parameters:
         done: the files that are installed already.
+
+    Raises:
+        UsageError: the playbook would get another version than a file requires.
     """
     base = playbook.absolute().parent
-    roles = [base / "roles", *configured.roles_path]
+    roles = list(configured.roles_path)
     collections = [*configured.get("collections_path", _default_collections())]
     has_vendored = (base / "collections" / "ansible_collections").is_dir()
     existing = [base / "collections", *collections] if has_vendored else collections
-    installed = Collections(existing)
-    caches = []
-    for file in project_requirements(base):
-        if file.resolve() in done:
-            continue
-        missing: dict[str, list[Any]] = {kind: [] for kind in _KINDS}
+    installed, files = Collections(existing), project_requirements(base)
+    before: list[Path] = []
+    after: list[Path] = []
+    for file in (file for file in files if file.resolve() not in done):
+        missing: list[_Requirement] = []
+        outdated: list[_Requirement] = []
         for requirement in _read(file):
-            if folder := _find(requirement, base, roles, installed):
-                _compare_versions(file, requirement, folder)
-            else:
-                missing[requirement.kind].append(requirement.entry)
-        if any(missing.values()):
-            cache = galaxy_cache.install(file, missing, Path.cwd(), existing, is_shared=True)
-            caches.append(cache)
-    if not caches:
-        return {}
-    roles_path = [*configured.roles_path, *(cache / "roles" for cache in caches)]
-    return galaxy_cache.path_variables(roles_path, [*collections, *caches])
+            folder = _find(requirement, base, [base / "roles", *roles], installed)
+            if folder is None:
+                missing.append(requirement)
+            elif not _has_version(folder, requirement):
+                outdated.append(requirement)
+        # The dependencies of a missing role must not hide the project's own roles.
+        for caches, wanted in ((after, missing), (before, outdated)):
+            if wanted:
+                content = {kind: [r.entry for r in wanted if r.kind == kind] for kind in _KINDS}
+                root = Path.cwd()
+                caches.append(galaxy_cache.install(file, content, root, existing, is_shared=True))
+    roles = [*(c / "roles" for c in before), *roles, *(c / "roles" for c in after)]
+    collections = [*before, *after, *collections]
+    require_versions(files, base, roles, collections)
+    return galaxy_cache.path_variables(roles, collections) if before or after else {}
+
+
+def require_versions(
+    files: Sequence[Path], base: Path, roles: Sequence[Path], collections: Sequence[Path]
+) -> None:
+    """Raise UsageError if a playbook in ``base`` would get another version than is required."""
+    installed = Collections([base / "collections", *collections])
+    for file in files:
+        for requirement in _read(file, warns=False):
+            folder = _find(requirement, base, [base / "roles", *roles], installed)
+            if folder and not _has_version(folder, requirement):
+                shown = os.path.relpath(file)
+                command = ansible_command("ansible-galaxy", "install", "--force", "-r", shown)
+                raise UsageError(
+                    f"{shown} requires {requirement.name} {requirement.version}, but the playbook "
+                    f"would get version {_installed_version(folder) or 'unknown'} in {folder}",
+                    hint=f"remove that folder, or update it with `{command}`",
+                )
+
+
+def replaced(file: Path, successor: Path) -> set[str]:
+    """Return the names that a later form of a requirements file requires otherwise."""
+    later = _read(successor, warns=False) if successor.is_file() else []
+    return {own.name for own in _read(file, warns=False) if own not in later} - {""}
+
+
+def is_installed(folder: Path) -> bool:
+    """Return whether ansible-galaxy has installed a role or a collection in a folder."""
+    records = (galaxy_cache.ROLE_RECORD, galaxy_cache.COLLECTION_RECORD)
+    return any((folder / record).is_file() for record in records)
 
 
 def _default_collections() -> Sequence[Path]:
@@ -75,18 +112,16 @@ def _default_collections() -> Sequence[Path]:
     return (Path(home, "collections"), *DEFAULT_PATH) if home else DEFAULT_PATH
 
 
-def _read(file: Path) -> list[_Requirement]:
+def _read(file: Path, *, warns: bool = True) -> list[_Requirement]:
     """Return the requirements in a file. It has none if it belongs to another tool, like conda."""
     try:
         content = load_yaml(file)
         sections = content if isinstance(content, dict) else {"roles": content}
         roles = [*_with_included(_entries(sections.get("roles")))]
     except DataError as error:
-        inform(
-            Notice.warning(
-                f"the requirements in {os.path.relpath(file)} are ignored: {error.message}"
-            )
-        )
+        if warns:
+            shown = os.path.relpath(file)
+            inform(Notice.warning(f"the requirements in {shown} are ignored: {error.message}"))
         return []
     return [*map(_role, roles), *map(_collection, _entries(sections.get("collections")))]
 
@@ -133,15 +168,14 @@ def _find(
     return next(filter(os.path.isdir, folders), None)
 
 
-def _compare_versions(file: Path, requirement: _Requirement, folder: Path) -> None:
+def _has_version(folder: Path, requirement: _Requirement) -> bool:
+    """Return whether a folder fulfills a requirement. The project's own folders always do."""
+    if not is_installed(folder) or requirement.version in ("", "*"):
+        return True
     version = _installed_version(folder)
-    if version and not _satisfies(version, requirement.version):
-        inform(
-            Notice.warning(
-                f"{os.path.relpath(file)} requires {requirement.name} {requirement.version}, "
-                f"but the test uses version {version} in {folder}; remove or update that folder"
-            )
-        )
+    if requirement.kind == "collections":
+        return _satisfies(version, requirement.version)
+    return version.removeprefix("v") == requirement.version.removeprefix("v")  # a git reference
 
 
 def _installed_version(folder: Path) -> str:
@@ -154,12 +188,12 @@ def _installed_version(folder: Path) -> str:
 
 
 def _satisfies(version: str, required: str) -> bool:
-    """Return whether a version is in a range such as ``>=1.0,<2``. A branch cannot be compared."""
-    if not _RELEASE.fullmatch(version):
-        return True
+    """Return whether a version is in a range such as ``>=1.0,<2``."""
+    if not _RELEASE.fullmatch(version):  # such as a prerelease, which only its own pin selects
+        return version in required
     parts = (part.strip() for part in required.split(","))
     ranges = [f"=={part}" if _RELEASE.fullmatch(part) else part for part in parts]
     try:
         return version in SpecifierSet(",".join(ranges))
-    except InvalidSpecifier:
+    except InvalidSpecifier:  # A collection does not record the branch that it is from.
         return True

@@ -1,5 +1,6 @@
 """Build the trial of a Molecule scenario."""
 
+import re
 import shlex
 from collections.abc import Sequence
 from dataclasses import replace
@@ -90,6 +91,7 @@ def for_scenario(
             f"{others[0]} cannot be tested together with a scenario",
             hint="run `provision test` once for each",
         )
+    _require_platforms(scenario, own.followed_by(options.play).limit or "", options.up)
     read_vault(options.play, invocation)
     _use_own_options(scenario, own, invocation)
     _select_tests(scenario, options.tests, no_tests=options.no_tests)
@@ -119,6 +121,20 @@ def for_scenario(
     return with_real_servers(
         request, project_servers.find(invocation, scenario.inventory.host_names)
     )
+
+
+def _require_platforms(scenario: Scenario, limit: str, up: UpOptions) -> None:
+    """Raise UsageError for the platforms that cannot run, unless the user has left them out."""
+    patterns = re.split(r"[,:]", limit)
+    is_selection = bool(limit) and {platform.name for platform in scenario.platforms} >= {*patterns}
+    names = [name for name in scenario.untested_platforms if f"!{name}" not in patterns]
+    if names and not (is_selection or up.release):
+        exclusions = shlex.quote(",".join(f"!{name}" for name in scenario.untested_platforms))
+        raise UsageError(
+            f"the scenario cannot be tested on {grouping.names(names)}, because there is no image "
+            "for it, and Debian cannot stand for its system",
+            hint=f"pull its image, or test the other platforms with `--limit {exclusions}`",
+        )
 
 
 def _images(options: TrialOptions, invocation: Invocation) -> Images | None:

@@ -9,6 +9,7 @@ from tests.compat import ansible_venv
 from tests.differential.scenarios import WITH_INVENTORY, Case, play, steps, write_inventory
 from tests.integration.ci.test_throwaway import cluster_in, failures, leftovers, provision, write
 
+TEST = ("test", "--limit=!rocky")
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
 TESTINFRA = """
@@ -40,7 +41,8 @@ def checkout(tmp_path, monkeypatch):
 def test_a_scenario_fails_with_its_verify_playbook(runner, monkeypatch):
     monkeypatch.setenv("PATH", str(ansible_venv.program("ansible").parent), prepend=":")
     write("molecule/default/cleanup.yml", "- {hosts: web, gather_facts: false, tasks: [ping: ]}")
-    output = provision("test", "--runner", runner, expect=2)
+    assert "cannot be tested on rocky" in provision("test", expect=2)
+    output = provision(*TEST, "--runner", runner, expect=2)
     assert "Debian 12 (bookworm) stands for platform web1" in output
     assert "platform rocky is not tested" in output
     assert "Find a mistake (molecule/default/verify.yml:5" in output
@@ -51,7 +53,7 @@ def test_a_scenario_fails_with_its_verify_playbook(runner, monkeypatch):
 def test_a_scenario_runs_its_testinfra_tests_after_all_steps(monkeypatch):
     monkeypatch.setenv("VERIFIER", "testinfra")
     write("molecule/default/tests/test_default.py", TESTINFRA)
-    assert "1 failed, 3 passed" in provision("test", "molecule/default", expect=2)
+    assert "1 failed, 3 passed" in provision(*TEST, "molecule/default", expect=2)
     assert failures("verify") == ["test_only_web[ansible://db1]"]
 
 
@@ -92,10 +94,10 @@ def test_a_node_stays_manageable_without_the_login_of_root(tmp_path, monkeypatch
 def test_a_kept_scenario_runs_the_handlers_that_a_failure_has_left():
     tasks = Path("tasks/main.yml").read_text()
     write("tasks/main.yml", f"{tasks}- fail:\n")
-    kept = cluster_in(provision("test", "--keep-on-failure", expect=2))
+    kept = cluster_in(provision(*TEST, "--keep-on-failure", expect=2))
     try:
         write("tasks/main.yml", tasks)
-        output = provision("test", "--on", kept, "--no-tests")
+        output = provision(*TEST, "--on", kept, "--no-tests")
         assert output.count("RUNNING HANDLER") == 2
         assert "passed, but no check has verified it" in output
     finally:

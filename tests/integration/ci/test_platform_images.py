@@ -73,7 +73,7 @@ def test_an_image_with_systemd_runs_beside_a_stand_in(runner, monkeypatch):
         molecule={"verifier": {"name": "testinfra"}},
         **{"tests/test_a.py": "def test_a(host): assert host.file('/run/systemd/system').exists"},
     )
-    output = provision(*TEST, "--runner", runner)
+    output = provision(*TEST, "--runner", runner, "--limit=!rocky")
     real, missing = map(platform_images.name, ("systemd", "debian"))
     assert f"2 checks on other, ubuntu; used the real image {real}; Debian 12" in output
     assert f"was a stand-in for {missing}; not tested: rocky" in output
@@ -167,13 +167,13 @@ def test_only_missing_images_are_pulled_and_failures_share_one_note(client, monk
         )
         assert "pulls are forbidden" in provision(*TEST, expect=2)
         monkeypatch.delenv("PROVISION_PULL")
-        output = provision(*TEST)
+        output = provision(*TEST, "--limit=one")
         request.addfinalizer(client.images.get(image).remove)
         request.addfinalizer(lambda: client.images.remove(image))
         assert output.count("the pull failed") == 1
         assert f"used the real image {image}; not tested: rocky, ubuntu" in output
         client.images.get(BARE).tag(image)
-        assert "pulling" not in provision(*TEST, expect=2)
+        assert "pulling" not in provision(*TEST, "--limit=one", expect=2)
 
 
 @pytest.mark.long

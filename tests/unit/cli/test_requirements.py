@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from provision import installed_ansible
+from provision.errors import UsageError
 from provision.galaxy import requirements
 from provision.invocation.ansible_cfg import read_settings
 from tests.compat import ansible_venv
@@ -95,14 +96,37 @@ def test_what_is_installed_stays_in_use_without_a_download(capsys):
         "acme.motd",
         {"src": "https://git.test/acme/web.git", "version": "main"},
         "git+https://git.test/other.git,v1,named",
-        {"name": "acme.old", "version": "2.0.0"},
+        {"name": "acme.old", "version": "v1.0.0"},
         {"include": "more.yml"},
     ]
     collections = ["acme.True", {"name": "acme.False", "version": ">=2.0.0,<3.0.0"}]
     write("requirements.yml", json.dumps({"roles": roles, "collections": collections}))
     assert provide() == {}
-    (warning,) = capsys.readouterr().err.splitlines()
-    assert "requires acme.old 2.0.0, but the test uses version 1.0.0" in warning
+    assert not capsys.readouterr().err
+
+
+@pytest.mark.parametrize("installed", ["1.0.0", "main", ""])
+def test_the_required_version_comes_before_an_installed_one(entry, installed):
+    home = Path("~/.ansible").expanduser()
+    write(home / "roles/acme.motd/meta/.galaxy_install_info", f"version: '{installed}'")
+    write("requirements.yml", json.dumps([entry | {"version": "2.0.0"}]))
+    first = Path(provide()["ANSIBLE_ROLES_PATH"].partition(":")[0])
+    assert "from the archive" in (first / "acme.motd/tasks/main.yml").read_text()
+
+
+def test_another_version_beside_the_playbook_is_refused(entry):
+    write("roles/acme.motd/meta/.galaxy_install_info", "version: 1.0.0")
+    write("requirements.yml", json.dumps([entry | {"version": "2.0.0"}]))
+    with pytest.raises(UsageError, match=r"requires acme.motd 2.0.0, but .* version 1.0.0 in"):
+        provide()
+
+
+def test_another_version_is_refused_if_the_required_one_cannot_be_installed():
+    manifest = Path("~/.ansible/collections/ansible_collections/acme/tools/MANIFEST.json")
+    write(manifest.expanduser(), json.dumps({"collection_info": {"version": "2.1.0"}}))
+    write("requirements.yml", "collections: [{name: acme.tools, version: '<2.0.0'}]")
+    with pytest.raises(UsageError, match=r"would get version 2\.1\.0"):
+        provide()
 
 
 @pytest.mark.parametrize("text", ["", "{name: conda, dependencies: [numpy]}", "roles: 1", "a: ["])
