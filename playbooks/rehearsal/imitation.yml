@@ -14,6 +14,7 @@
           pre-invoke=mkdir -p /var/lib/provision && date '+begin %s.%N' >> /var/lib/provision/dpkg-runs || true
           post-invoke=date '+end %s.%N' >> /var/lib/provision/dpkg-runs || true
         mode: "0644"
+      register: rehearsal_first_time
 
     - name: Simulate what belongs to the host of a container
       ansible.builtin.import_tasks: tasks/simulation.yml
@@ -24,3 +25,9 @@
     # This comes last, because it can move the SSH server to another port.
     - name: Create the logins of the inventory
       ansible.builtin.import_tasks: tasks/logins.yml
+
+    # A rehearsal fails for the units that its playbook breaks, and not for those of the image.
+    - name: Forget the units that have failed at the first boot
+      ansible.builtin.command: systemctl reset-failed
+      when: rehearsal_first_time is changed
+      changed_when: false

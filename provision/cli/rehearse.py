@@ -59,11 +59,13 @@ def command(
     addresses. It runs the playbook twice, runs the tests in tests/, and removes the machines. The
     inventory stays as it is, and none of its servers is contacted. Hosts in swarm_managers and
     swarm_workers also get Docker and Consul. The last lines name what differs from new servers.
+    A unit, a container or a swarm service that does not work afterward fails the rehearsal.
 
     With --since, the machines first get that revision of your repository. The last lines then show
-    the files, packages, users, units and ports that your edits change, and what they leave behind.
+    the files, packages, users, units, ports and containers that your edits change, and what they
+    leave behind. What that revision had broken already does not fail the rehearsal.
 
-    Missing roles and collections of requirements.yml are installed into a cache. If the project
+    The versions that requirements.yml requires are installed into a cache. If the project
     has a file vault-substitutes.yml, its unencrypted values replace everything that is encrypted,
     and no vault password is read. `provision init --with substitutes` writes that file.
 
@@ -86,4 +88,4 @@ def command(
         rehearse(request.changing(play=play), settings(ctx))
         return 0
     _, report = measure(SinceRequest(request, since, not no_leftovers), settings(ctx))
-    return _EXIT_CHANGED if exit_on_change and report.sections else 0
+    return _EXIT_CHANGED if exit_on_change and report.has_changes else 0

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from provision import text_files
 from provision.errors import DataError
-from provision.inventory.substitutes import encrypted_values, key_of, spellings
+from provision.inventory.substitutes import SECRET_NAME, encrypted_values, key_of, spellings
 from provision.inventory.variable_files import EXTENSIONS, is_encrypted_file
 from provision.located import dump_data, load_yaml
 
@@ -23,7 +23,7 @@ _HEADER = """\
 """
 _CANDIDATES = "# No plain file seems to define these variables. Uncomment the encrypted ones.\n"
 _SKIPPED = re.compile(r"\..*|node_modules|site-packages|ansible_collections|molecule|__pycache__")
-_REFERENCE = re.compile(r"(?<![\w./-])(vault(?:ed)?_\w+|[A-Za-z]\w*_vault)(?![\w/(-])")
+_REFERENCE = re.compile(rf"(?<![\w./-])({SECRET_NAME})(?![\w/(-])")
 _PLAIN_USE = re.compile(r"\{\{-?\s*([A-Za-z]\w*)(?![\w(])(?![^}]*\|\s*d(?:efault)?\b)")
 _MAGIC = re.compile(
     r"(ansible|inventory|role|template)_\w+|item|loop|omit|not|vars|hostvars|groups|group_names|"

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from provision import outside
 from provision.errors import DataError, InventoryError, Location
 from provision.inventory.ini_format import read_ini
 from provision.inventory.inventory import Inventory
@@ -109,6 +110,8 @@ def _read(
         else:
             parts += _parts_of(path, vault, data)
             folders.append(_variables_folder(path))
+    if any(part.plugin_at or part.is_script for part in parts):
+        outside.note(outside.PROGRAM)
     if any(part.plugin_at for part in parts):
         parts = _with_ansible(parts, sources, vault, strict)
     for part in parts:

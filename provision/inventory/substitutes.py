@@ -5,13 +5,16 @@
       vault_db_password: x
     roles/web/files/tls.key: |       # the text of an encrypted file
       x
+    not encrypted: [vault_port]      # names that only look like those of secrets
 
 A substitute is read in the place of the encrypted value, so it has that value's precedence.
 """
 
 import os
+import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache, cached_property
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +26,10 @@ from provision.located import LocatedDict, VaultText, load_yaml, location_of, pa
 FILE = "vault-substitutes.yml"
 VARIABLE = "PROVISION_SUBSTITUTES"
 """The environment variable that names another file, or is ``off``."""
+
+SECRET_NAME = r"vault(?:ed)?_\w+|[A-Za-z]\w*_vault"
+"""The usual names of the variables in encrypted files."""
+NOT_ENCRYPTED = "not encrypted"
 
 KeyPath = tuple[str, ...]
 
@@ -106,6 +113,8 @@ class Substitutes(Vault):
         }
         self._replaced: set[Path] = set()
         self._variable_files: set[Path] = set()
+        self._not_encrypted = entries.get(NOT_ENCRYPTED) or ()
+        self._undefined: set[str] = set()
 
     def decrypt(self, text: str | bytes) -> str:
         """Return the substitute for a ``!vault`` value. Raises DataError if there is none."""
@@ -153,6 +162,29 @@ class Substitutes(Vault):
             return None
         skipped = f"an encrypted file that was skipped ({_listed(self._variable_files)})"
         return f"if '{name}' is in {skipped}, add it to {self.name}"
+
+    def note_undefined(self, name: str) -> None:
+        if self._variable_files and re.fullmatch(SECRET_NAME, name):
+            self._undefined.add(name)
+
+    def require_complete(self) -> None:
+        """Raise UsageError if a run may have used a default in the place of a secret."""
+        if not self._variables:
+            files = {path for path in self._variable_files if self._by_file.get(path) is None}
+            for key in sorted(map(self._key, files)):
+                raise UsageError(
+                    f"{self.name} has no substitutes for the variables in {_listed(files)}, so the "
+                    "playbook has run without them",
+                    hint=f"add them below `{key}:`, or write `{key}: {{}}` if it needs none",
+                )
+        of_files = (own for own in self._by_file.values() if isinstance(own, dict))
+        known = {*self._not_encrypted, *self._variables, *chain.from_iterable(of_files)}
+        if names := ", ".join(sorted(self._undefined - known)):
+            raise UsageError(
+                f"the playbook has run without {names}, which may be in "
+                f"{_listed(self._variable_files)}",
+                hint=f"add a substitute to {self.name}, or else `{NOT_ENCRYPTED}: [{names}]`",
+            )
 
     @property
     def name(self) -> str:

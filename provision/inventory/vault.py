@@ -102,6 +102,9 @@ class Vault:
         """Return the variables that replace an encrypted file, or None to decrypt it."""
         return None
 
+    def note_undefined(self, name: str) -> None:
+        """Learn that a template has asked for a variable that does not exist."""
+
     def hint_for_undefined(self, name: str) -> str | None:
         """Return a hint if a variable may be undefined because a file was not decrypted."""
         return None

@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 from functools import partial
-from typing import Protocol
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up.declare import declared
@@ -10,30 +9,17 @@ from provision.cluster.inventories import description
 from provision.cluster.rehearsal import differences, logins_watch
 from provision.commands.up import up_request
 from provision.errors import ProvisionError
-from provision.inventory.rehearsal import Rehearsal
 from provision.inventory.substitutes import Substitutes
 from provision.invocation.invocation import Invocation
 from provision.machines.releases import DEFAULT_RELEASE, system_name
-from provision.machines.store import ClusterStore
 from provision.printing import heading
+from provision.rehearsal.observer import Observer
 from provision.rehearsal.request import RehearsalRequest, for_rehearsal
 from provision.report.record import CommandRecord
 from provision.terminal import clean, quantity
 from provision.testing import left_out, stages
 from provision.testing.stages import Trial
 from provision.testing.trial import Passed, run_trial
-from provision.testing.verdict import PlaybookRun
-
-
-class Observer(Protocol):
-    """Looks at the machines before and after the first run of the playbook."""
-
-    def before(self, store: ClusterStore, run: PlaybookRun, /) -> None: ...
-
-    def after(self, store: ClusterStore, record: CommandRecord, /) -> None: ...
-
-    def conclude(self) -> None:
-        """Raise ProvisionError to fail a rehearsal whose other stages have passed."""
 
 
 def rehearse(
@@ -44,17 +30,18 @@ def rehearse(
     Raises:
         ProvisionError: a stage has failed. Its exit code is that of `provision test`.
     """
+    observer = observer or Observer()
 
     def run_stages(trial: Trial) -> str:
         try:
             if request.command == "rehearse":
                 _announce(trial)
-            return stages.run(
-                trial, partial(_play_twice, observer), observer.conclude if observer else None
-            )
+            play_twice = partial(_play_twice, observer)
+            return stages.run(observer.adjusted(trial), play_twice, observer.conclude)
         finally:
-            if isinstance(vault := invocation.passwords.vault, Substitutes):
-                trial.differences.extend(vault.differences())
+            trial.differences.extend(
+                line for line in _of_vault(trial) if line not in trial.differences
+            )
 
     return run_trial(for_rehearsal(request, invocation), invocation, run_stages)
 
@@ -70,7 +57,7 @@ def _announce(trial: Trial) -> None:
 
 
 def _play_twice(
-    observer: Observer | None, trial: Trial, cluster: Cluster, record: CommandRecord
+    observer: Observer, trial: Trial, cluster: Cluster, record: CommandRecord
 ) -> list[str]:
     """Run the playbook on the machines, and return the result of ``stages.play_again``."""
     rehearsal = description.of_cluster(cluster.store, cluster.declaration)
@@ -78,35 +65,49 @@ def _play_twice(
     if absent := [f"!{host}" for server in rehearsal.absent for host in server.hosts]:
         trial = trial.playing(limit=",".join([given.limit or "all,localhost", *absent]))
     hosts = [host for server in rehearsal.imitated for host in server.hosts]
-    first_run, changes = PlaybookRun(record), []
-    try:
-        with logins_watch.for_test(
-            cluster, rehearsal, given.playbooks, given.user, given.limit or ""
-        ) as watch:
-            if observer:
-                observer.before(cluster.store, first_run)
-            stages.play(trial, first_run, hosts)
-            watch.require_logins()
-            if observer:
-                observer.after(cluster.store, record)
-            if trial.runs_twice:
-                changes = stages.play_again(trial, PlaybookRun(record))
-    except ProvisionError as error:
-        hints = [hint for run in record.runs for hint in differences.reasons(rehearsal, run)]
-        hints += differences.other_system(cluster, first_run)
-        error.hint = "; ".join(filter(None, [*hints, error.hint])) or None
-        _add_differences(trial, cluster, rehearsal, first_run, record)
-        raise
-    _add_differences(trial, cluster, rehearsal, first_run, record)
+    changes = []
+    with observer.observing(trial, rehearsal, record):
+        try:
+            with logins_watch.for_test(
+                cluster, rehearsal, given.playbooks, given.user, given.limit or ""
+            ) as watch:
+                stages.play(trial, observer.new_run(record), hosts)
+                _require_substitutes(trial)
+                watch.require_logins()
+                observer.after_first_run()
+                if trial.runs_twice:
+                    second_run = observer.new_run(record)
+                    changes = stages.play_again(trial, second_run, excuses=observer.excuses)
+                    if second_run.has_changed:  # It may have restarted sshd.
+                        watch.require_logins()
+                    observer.after_second_run()
+        except ProvisionError as error:
+            hints = [hint for run in record.runs for hint in differences.reasons(rehearsal, run)]
+            hints += [
+                h for run in observer.runs[:1] for h in differences.other_system(cluster, run)
+            ]
+            error.hint = "; ".join(filter(None, [*hints, error.hint])) or None
+            _add_differences(observer, cluster, record)
+            raise
+        _add_differences(observer, cluster, record)
     return changes
 
 
-def _add_differences(
-    trial: Trial, cluster: Cluster, rehearsal: Rehearsal, run: PlaybookRun, record: CommandRecord
-) -> None:
-    trial.differences.extend(differences.differences(cluster, rehearsal))
-    trial.differences.extend([*left_out.plays(run), *left_out.refusals(run)])
-    if stages.may_have_skipped_tasks(trial, record):
-        trial.differences.append(
-            "tasks tagged notest or molecule-notest run only with --run-notest"
-        )
+def _add_differences(observer: Observer, cluster: Cluster, record: CommandRecord) -> None:
+    lines = observer.trial.differences
+    lines.extend(differences.differences(cluster, observer.rehearsal))
+    for run in observer.runs[:1]:
+        lines.extend([*left_out.plays(run), *left_out.refusals(run)])
+    if stages.may_have_skipped_tasks(observer.trial, record):
+        lines.append("tasks tagged notest or molecule-notest run only with --run-notest")
+    lines.extend(_of_vault(observer.trial))
+
+
+def _of_vault(trial: Trial) -> list[str]:
+    vault = trial.invocation.passwords.vault
+    return vault.differences() if isinstance(vault, Substitutes) else []
+
+
+def _require_substitutes(trial: Trial) -> None:
+    if isinstance(vault := trial.invocation.passwords.vault, Substitutes):
+        vault.require_complete()

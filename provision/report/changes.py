@@ -9,9 +9,16 @@ from provision import grouping
 from provision.terminal import clean, quantity
 
 FORMAT = 1
+CLUSTER = "the cluster"
+"""Stands in the place of a host for what belongs to a swarm or to Consul."""
 
+_BROKEN = "broken by the edit"
 _MOST_LINES = 40
 """The terminal shows this much of each diff."""
+_ENDING = "This report is shortened. `changes.json` has all of it.\n"
+_LONGEST_LINE = 1000
+_SHORTENINGS = ((400, None), (20, None), (3, None), *((0, 4**power) for power in range(6, -1, -1)))
+"""The most lines per change, and the most changes per group of hosts, from long to short."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,53 +60,98 @@ class ChangeReport:
 
     Parameters:
         revision, commit: as the user wrote it, and its hash.
+        reason: the summary of a rehearsal that has passed, or else its error.
+        is_measured: false if there are no machines to compare, because a run has failed.
+        failure_of_revision: the output of the revision's run, if that has failed.
+        broken, already_broken: what does not work, because of the edit or as before it.
+        repeated: what each run of the revision changes too.
         left_behind: what new machines would lack, or have in another form.
         missing: what only new machines would have.
         has_leftovers: whether these two were measured.
         ignored: the number of differing files that do not count, by the reason.
+        differences: how the rehearsal differs from a run on the servers.
     """
 
     revision: str
     commit: str
-    effects: Sequence[HostGroup]
+    has_passed: bool = True
+    reason: str = ""
+    is_measured: bool = False
+    failure_of_revision: str = ""
+    broken: Sequence[HostGroup] = ()
+    effects: Sequence[HostGroup] = ()
     left_behind: Sequence[HostGroup] = ()
     missing: Sequence[HostGroup] = ()
+    already_broken: Sequence[HostGroup] = ()
+    repeated: Sequence[HostGroup] = ()
     has_leftovers: bool = False
+    unmeasured_hosts: Sequence[str] = ()
     ignored: Mapping[str, int] | None = None
     notes: Sequence[str] = ()
+    differences: Sequence[str] = ()
+
+    @property
+    def verdict(self) -> str:
+        return "passed" if self.has_passed else "failed"
+
+    @property
+    def has_changes(self) -> bool:
+        """Return whether the edit changes something. What is not measured may."""
+        return bool(self.effects or self.left_behind or self.missing or not self.is_measured)
 
     @property
     def sections(self) -> list[tuple[str, Sequence[HostGroup]]]:
         """Return the parts that have changes, each with its heading."""
         sections = [
-            ("", self.effects),
+            (_BROKEN, self.broken),
+            ("changes" if self.broken else "", self.effects),
             ("left behind, which a new server would not have", self.left_behind),
             ("missing, which a new server would have", self.missing),
+            (f"already broken in {self.revision}", self.already_broken),
+            (f"changed by every run, also of {self.revision}", self.repeated),
         ]
         return [(heading, groups) for heading, groups in sections if groups]
 
     @property
     def summary(self) -> str:
-        effects = sum(len(group.changes) for group in self.effects)
-        leftovers = sum(len(group.changes) for group in (*self.left_behind, *self.missing))
+        if not self.is_measured:
+            return f"the changes since {self.revision} are not measured"
+        effects, leftovers = _count(self.effects), _count([*self.left_behind, *self.missing])
         hosts = {host for group in self.effects for host in group.hosts}
-        parts = [f"{quantity(effects, 'change')} on {quantity(len(hosts), 'host')}"] * bool(effects)
+        places = [quantity(len(hosts - {CLUSTER}), "host")] * bool(hosts - {CLUSTER})
+        places += [CLUSTER] * (CLUSTER in hosts)
+        parts = [f"{quantity(effects, 'change')} on {' and '.join(places)}"] * bool(effects)
         parts += [quantity(leftovers, "leftover")] * bool(leftovers)
-        return f"{' and '.join(parts) or 'no changes'} since {self.revision}"
+        clauses = [f"{' and '.join(parts) or 'no changes'} since {self.revision}"]
+        if self.unmeasured_hosts:
+            clauses.append(f"{quantity(len(self.unmeasured_hosts), 'host')} not measured")
+        if self.already_broken:
+            clauses.append(f"{quantity(_count(self.already_broken), 'service')} already broken")
+        return "; ".join(clauses)
+
+    @property
+    def difference_remarks(self) -> list[str]:
+        return [f"unlike on the servers: {line}" for line in self.differences]
 
     @property
     def remarks(self) -> list[str]:
         """Return the starting point, and what the report leaves out."""
-        remarks = [
-            f"the starting point is the commit {self.commit[:12]}, and not the live servers",
-            *self.notes,
-        ]
+        remarks = [*self.notes, *self.difference_remarks]
+        if self.failure_of_revision:
+            remarks.insert(0, f"there is nothing to compare with, because {self.revision} fails")
+        if not self.is_measured:
+            return remarks
         if not self.has_leftovers:
             remarks.append("leftovers were not measured")
         if self.ignored:
             counts = ", ".join(f"{count} {reason}" for reason, count in self.ignored.items())
             remarks.append(f"ignored files: {counts}")
-        return remarks
+        start = f"the starting point is the commit {self.commit[:12]}, and not the live servers"
+        return [start, *remarks]
+
+
+def _count(groups: Sequence[HostGroup]) -> int:
+    return sum(len(group.changes) for group in groups)
 
 
 def grouped(changes: Mapping[str, Sequence[Change]]) -> list[HostGroup]:
@@ -117,6 +169,7 @@ def grouped(changes: Mapping[str, Sequence[Change]]) -> list[HostGroup]:
 
 def terminal_lines(report: ChangeReport) -> Iterator[tuple[str, str]]:
     """Yield each line with its sign, which is "" for a heading."""
+    yield "", _one_line(f"{report.verdict}: {report.reason.partition('\n')[0]}")
     for heading, groups in report.sections:
         indent = "  " if heading else ""
         if heading:
@@ -126,47 +179,70 @@ def terminal_lines(report: ChangeReport) -> Iterator[tuple[str, str]]:
             for change in group.changes:
                 task = f"      {change.task}" if change.task else ""
                 yield change.sign, _one_line(f"{indent}  {change.sign} {change.text}{task}")
-                for line in _shortened(change.lines, _MOST_LINES):
+                # The error that follows has the logs.
+                for line in _shortened(change.lines, _MOST_LINES) * (heading != _BROKEN):
                     yield line[:1], _one_line(f"{indent}      {line}")
 
 
 def as_json(report: ChangeReport) -> dict[str, Any]:
     fields = asdict(report) | {"ignored": report.ignored or {}}
-    return {"format": FORMAT, "changed": bool(report.sections), "summary": report.summary, **fields}
+    del fields["has_passed"]
+    summary = {"changed": report.has_changes, "summary": report.summary}
+    return {"verdict": report.verdict, "format": FORMAT, **summary, **fields}
 
 
 def markdown(report: ChangeReport, limit: int) -> str:
-    """Return the report in at most ``limit`` bytes. Diffs go first, and then whole hosts."""
-    for most_lines in (400, 20, 0):
-        blocks = list(_markdown_blocks(report, most_lines))
-        if len("\n".join(blocks).encode()) <= limit:
-            return "\n".join(blocks)
-    ending = "The rest is only in `changes.json`.\n"
-    room, kept = limit - len(ending), []
+    """Return the report in at most ``limit`` bytes. Diffs go first, then changes, then hosts."""
+    for most_lines, most_changes in _SHORTENINGS:
+        blocks = list(_markdown_blocks(report, most_lines, most_changes))
+        ending = [_ENDING] if most_lines < _SHORTENINGS[0][0] else []
+        if len((text := "\n".join([*blocks, *ending])).encode()) <= limit:
+            return text
+    room, kept = limit - len(_ENDING), []
     for block in blocks:
-        room -= len(block.encode()) + 1
-        if room < 0:
-            break
-        kept.append(block)
-    return "\n".join([*kept, ending])
+        if (size := len(block.encode()) + 1) <= room:
+            room -= size
+            kept.append(block)
+    return "\n".join([*kept, _ENDING])
 
 
-def _markdown_blocks(report: ChangeReport, most_lines: int) -> Iterator[str]:
-    yield f"## {_escaped(_capitalized(report.summary))}\n"
-    yield " ".join(f"{_escaped(_capitalized(remark))}." for remark in report.remarks) + "\n"
+def _markdown_blocks(
+    report: ChangeReport, most_lines: int, most_changes: int | None
+) -> Iterator[str]:
+    yield f"## {_capitalized(report.verdict)}: {_escaped(report.summary)}\n"
+    headline, *details = report.reason.splitlines() or [""]
+    yield f"{_escaped(headline)}\n"
+    if details:
+        yield _fenced("text", _shortened(details, _MOST_LINES))
+    yield "".join(f"- {_escaped(_capitalized(remark))}.\n" for remark in report.remarks)
+    if report.failure_of_revision:
+        yield _fenced("text", report.failure_of_revision.splitlines())
     for heading, groups in report.sections:
         if heading:
-            yield f"### {_capitalized(heading)}\n"
+            yield f"### {_escaped(_capitalized(heading))}\n"
         for group in groups:
             lines = []
-            for change in group.changes:
+            # Packages, users and units say more than one of many files.
+            is_cut = len(group.changes) > (most_changes or len(group.changes))
+            ordered = sorted(group.changes, key=lambda change: is_cut and change.kind == "file")
+            for change in ordered[:most_changes]:
                 task = f"    # {change.task}" if change.task else ""
                 lines.append(f"{change.sign} {change.text}{task}")
-                shown = _shortened(change.lines, most_lines)
+                shown = _shortened(change.lines, _MOST_LINES if heading == _BROKEN else most_lines)
                 lines += [f"{line[:1]}     {line[1:].removeprefix(' ')}" for line in shown]
-            text = "\n".join(map(_one_line, lines))
-            fence = "`" * max(3, *(len(run) + 1 for run in re.findall("`*", text)))
-            yield f"**{_escaped(group.title)}**\n\n{fence}diff\n{text}\n{fence}\n"
+            if is_cut:
+                lines.append(f"  ... and {quantity(len(ordered[most_changes:]), 'more change')}")
+            yield f"**{_escaped(group.title)}**\n\n{_fenced('diff', lines)}"
+
+
+def _fenced(language: str, lines: Sequence[str]) -> str:
+    text = "\n".join(_cut(_one_line(line)) for line in lines)
+    fence = "`" * max(3, *(len(run) + 1 for run in re.findall("`*", text)))
+    return f"{fence}{language}\n{text}\n{fence}\n"
+
+
+def _cut(text: str) -> str:
+    return text if len(text) <= _LONGEST_LINE else f"{text[:_LONGEST_LINE]}..."
 
 
 def _shortened(lines: Sequence[str], most: int) -> list[str]:
@@ -184,4 +260,4 @@ def _capitalized(text: str) -> str:
 
 
 def _escaped(text: str) -> str:
-    return re.sub(r"[\\`*_\[\]<>&#|~@$]", r"\\\g<0>", _one_line(text))
+    return re.sub(r"[\\`*_\[\]<>&#|~@$]", r"\\\g<0>", _cut(_one_line(text)))

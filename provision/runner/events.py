@@ -199,6 +199,7 @@ class Turn(NamedTuple):
         host: the host on which the module has run, which may be a delegate.
         secrets: the values of its secret parameters.
         has_read_secret: its task has read a value from a vault, a prompt or a password lookup.
+        is_local: the module has run on the controller.
     """
 
     host: str
@@ -208,6 +209,7 @@ class Turn(NamedTuple):
     no_log: bool
     secrets: Sequence[str]
     has_read_secret: bool = False
+    is_local: bool = False
 
 
 @dataclass(kw_only=True, eq=False, repr=False)

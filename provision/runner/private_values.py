@@ -28,7 +28,7 @@ _MAX_BYTES = 2**22
 
 _CONSTANTS = frozenset(("true", "false", "none", "null"))
 _ORDINARY = r"[A-Za-z][a-z]{,10}|[A-Z]{,11}|\d{,5}|\d{1,3}(\.\d{1,3})+"
-_SECRET_NAME = r"(?i)pass|pw|secret|token|key|pin|salt|cred|auth"
+SECRET_NAME = r"(?i)pass|pw|secret|token|key|pin|salt|cred|auth"
 _SYNTAX_LINE = r"#!.*|-----.*-----|\[[\w .-]+\]|[\w ]+[{:]"
 _ASSIGNMENT = r"""(?:export )?([\w.-]+) ?[=:] ?["']?(.+?)["']?[;,]?"""
 _TEMPLATE = r"(?s)\{\{.*?\}\}|\{%.*?%\}"
@@ -64,6 +64,12 @@ def known() -> PrivateValues:
     if not (Vault.plaintexts or _answers or USED_PASSWORDS):
         return NONE
     return _merged(frozenset(Vault.plaintexts), frozenset(_answers | USED_PASSWORDS))
+
+
+def whole_values() -> set[str]:
+    """Return each value behind ``known``, however short or ordinary it is."""
+    decrypted = (_of_plaintext(plaintext).wholes for plaintext in frozenset(Vault.plaintexts))
+    return _answers.union(USED_PASSWORDS, *decrypted)
 
 
 def is_distinctive(text: str) -> bool:
@@ -141,7 +147,7 @@ def _of_plaintext(plaintext: bytes) -> _Collector:
     has_variables = isinstance(document, Mapping | list)
     if has_variables:
         for name, value in _scalars(document, ""):
-            values.add(value, has_secret_name=bool(re.search(_SECRET_NAME, name)))
+            values.add(value, has_secret_name=bool(re.search(SECRET_NAME, name)))
     if has_variables and "\n" in text:
         values.texts.add(text)
     else:  # A password can look like YAML, as `a: b` does.
@@ -168,9 +174,11 @@ class _Collector:
         self.texts: set[str] = set()
         self.passwords: set[str] = set()
         self.words: set[str] = set()
+        self.wholes: set[str] = set()
 
     def add(self, value: str, *, has_secret_name: bool) -> None:
         text = value.strip()
+        self.wholes.add(text)
         if len(text) < MIN_LENGTH or text.lower() in _CONSTANTS:
             return
         if re.fullmatch(_ORDINARY, text):
@@ -198,5 +206,5 @@ class _Collector:
         elif len(part) >= MIN_LENGTH:
             self.words.add(part)
         assignment = re.fullmatch(_ASSIGNMENT, part)
-        if assignment and re.search(_SECRET_NAME, assignment[1]):
+        if assignment and re.search(SECRET_NAME, assignment[1]):
             self.add(assignment[2], has_secret_name=True)

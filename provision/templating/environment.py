@@ -95,7 +95,11 @@ class ScopeContext(Context):
         if key not in self._resolved:
             self._resolved[key] = self.parent.lookup(key)  # type: ignore[attr-defined]
         value = self._resolved[key]
-        return self.environment.globals.get(key, missing) if value is missing else value
+        if value is not missing:
+            return value
+        if "vault" in key and self.scope is not None and (vault := self.scope.templar.vault):
+            vault.note_undefined(key)
+        return self.environment.globals.get(key, missing)
 
     def get_all(self) -> Any:
         return Locals(self.vars, self.parent) if self.vars else self.parent  # type: ignore[arg-type]

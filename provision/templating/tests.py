@@ -1,5 +1,6 @@
 """The tests that templates can use, such as ``x is defined`` and ``result is changed``."""
 
+import functools
 import math
 import os
 from collections.abc import Callable, Iterable, Mapping
@@ -9,6 +10,7 @@ from urllib.parse import urlsplit
 
 from jinja2.tests import TESTS as JINJA_TESTS
 
+from provision import outside
 from provision.agent.spec import FALSE_WORDS
 from provision.errors import TemplateError
 from provision.inventory.vault import is_encrypted
@@ -191,6 +193,15 @@ def vaulted_file(path: Any) -> bool:
         return is_encrypted(file.read(32))
 
 
+def _of_path(test: Callable[[Any], bool]) -> Callable[[Any], bool]:
+    @functools.wraps(test)
+    def noted(path: Any) -> bool:
+        outside.note(outside.PATH_TEST, [path])
+        return test(path)
+
+    return noted
+
+
 _OWN_TESTS: dict[str, Callable[..., Any]] = {
     "defined": defined,
     "undefined": undefined,
@@ -221,11 +232,11 @@ _OWN_TESTS: dict[str, Callable[..., Any]] = {
     "finished": finished,
     "started": started,
     # Paths on the controller. With pathlib, an empty string would mean the current folder.
-    **dict.fromkeys(("file", "is_file"), os.path.isfile),
-    **dict.fromkeys(("directory", "is_dir"), os.path.isdir),
-    **dict.fromkeys(("link", "is_link"), os.path.islink),
-    "exists": os.path.exists,
-    "link_exists": os.path.lexists,
+    **dict.fromkeys(("file", "is_file"), _of_path(os.path.isfile)),
+    **dict.fromkeys(("directory", "is_dir"), _of_path(os.path.isdir)),
+    **dict.fromkeys(("link", "is_link"), _of_path(os.path.islink)),
+    "exists": _of_path(os.path.exists),
+    "link_exists": _of_path(os.path.lexists),
     **dict.fromkeys(("mount", "is_mount"), os.path.ismount),
     **dict.fromkeys(("abs", "is_abs"), os.path.isabs),
     **dict.fromkeys(("same_file", "is_same_file"), same_file),

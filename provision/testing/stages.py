@@ -8,7 +8,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -29,17 +29,19 @@ from provision.galaxy.checkout import Checkout, requirement_files
 from provision.invocation.ansible_cfg import read_settings
 from provision.invocation.environment import Environment
 from provision.invocation.invocation import Invocation
+from provision.machines.ssh_greeting import ssh_problem
 from provision.notices import Notice
 from provision.printing import echo, heading, inform
 from provision.report.ci_reports import junit_xml
 from provision.report.files import prepare, write_file
-from provision.report.record import CheckRecord, CommandRecord, OwnTestRecord, Recorder
+from provision.report.record import CheckRecord, CommandRecord, OwnTestRecord, Recorder, TaskRecord
 from provision.runner.events import Status
 from provision.terminal import clean
 from provision.testing import left_out
 from provision.testing.request import TrialOptions, TrialRequest
 from provision.testing.runners import Runner
 from provision.testing.verdict import NO_WORK, Checks, PlaybookRun, tasks_of
+from provision.threads import ThreadPool
 
 CODE_QUALITY = "code-quality.json"
 _REPORTS = ("play.xml", "idempotence.xml", "verify.xml", CODE_QUALITY, "test.html")
@@ -52,6 +54,7 @@ EXIT_FAILED = 2
 _EXIT_CHANGED = 3
 _EXIT_INVALID = 4
 _EXIT_NO_HOSTS = 5
+_RELOAD = 5.0
 _NOT_IDEMPOTENT = "the task changed something in the second run"
 
 
@@ -69,6 +72,8 @@ class Trial:
         runs_notest: whether tasks tagged ``notest`` or ``molecule-notest`` run.
         has_default_tags: whether Molecule's tags skip tasks at all.
         needs_nodes: whether it is a failure if no task runs on a node.
+        runs_checks: whether the cluster's checks and the user's tests run.
+        excused_checks: gets the names of the cluster's checks that a stage has replaced.
     """
 
     request: TrialRequest
@@ -84,6 +89,8 @@ class Trial:
     runs_notest: bool
     needs_nodes: bool
     has_default_tags: bool = True
+    runs_checks: bool = True
+    excused_checks: set[str] = field(default_factory=set)
 
     @property
     def options(self) -> TrialOptions:
@@ -142,13 +149,28 @@ def _play_twice(trial: Trial, cluster: Cluster, record: CommandRecord) -> list[s
         if cluster.declaration.inventory_machines:
             trial.differences.extend([*left_out.hosts(cluster), *left_out.plays(first_run)])
         trial.differences.extend(left_out.refusals(first_run))
+    wait_for_sshd(trial, first_run)
+    if not trial.runs_twice:
+        login_choice.fall_back(cluster)
+        return []
     with tempfile.TemporaryDirectory(prefix="provision-test-") as folder:
         if names := login_choice.fall_back(cluster):  # The playbook has closed root's login.
             hosts = {name: {"ansible_become": True} for name in names}
             file = Path(folder, "become.yml")
             file.write_text(json.dumps({"all": {"hosts": hosts}}), encoding="utf-8")
             trial = trial.playing(sources=(*trial.play.sources, str(file)))
-        return play_again(trial, PlaybookRun(record)) if trial.runs_twice else []
+        changes = play_again(trial, second_run := PlaybookRun(record))
+    wait_for_sshd(trial, second_run)
+    return changes
+
+
+def wait_for_sshd(trial: Trial, run: PlaybookRun) -> None:
+    """Wait for the nodes' SSH servers, which close their port for a moment after a reload."""
+    store = trial.invocation.store
+    if run.has_changed and store.state_file.exists():
+        endpoints = Cluster.open(store.root, store.name).endpoints.values()
+        with ThreadPool(8) as pool:  # The next stage reports a server that stays silent.
+            list(pool.map(lambda e: ssh_problem(e.address, e.port, retry_for=_RELOAD), endpoints))
 
 
 def run(
@@ -339,9 +361,13 @@ def play(
     require_success(code, f"{trial.title} failed{cause}", recorder)
     tasks = [t for t in tasks_of(recorder) if any(o.host in (nodes or ()) for o in t.outcomes)]
     work = [t for t in tasks if t.module not in NO_WORK]
-    if work and all(o.status is Status.SKIPPED for task in work for o in task.outcomes):
-        inform(Notice.warning(f"{trial.title} has skipped every task"))
     # ansible-playbook counts a run that has tested nothing as a success.
+    if work and all(o.status is Status.SKIPPED for task in work for o in task.outcomes):
+        message = f"{trial.title} has skipped every task"
+        if trial.needs_nodes and not trial.play.check:
+            hint = "set the variables that its conditions need, or choose another --release"
+            raise failure(message, EXIT_FAILED, hint)
+        inform(Notice.warning(message))
     if trial.needs_nodes and nodes and not work:
         raise failure(
             f"{trial.title} ran no task on a node",
@@ -352,15 +378,24 @@ def play(
         )
 
 
-def play_again(trial: Trial, recorder: PlaybookRun, junit: str = "idempotence.xml") -> list[str]:
-    """Run the playbook for the second time, and return a line per task that changed something."""
+def play_again(
+    trial: Trial,
+    recorder: PlaybookRun,
+    junit: str = "idempotence.xml",
+    excuses: Callable[[TaskRecord, str], bool] = lambda task, host: False,
+) -> list[str]:
+    """Run the playbook for the second time, and return a line per task that changed something.
+
+    Parameters:
+        excuses: returns whether a task may change a host.
+    """
     announce(f"Running {trial.title} again, which must change nothing")
     code = trial.runner.play(_skipping(trial, "molecule-idempotence-notest"), recorder)
     if not code:  # For the reports, each change is a failure.
         for task in tasks_of(recorder):
             task.outcomes = [
                 replace(outcome, status=Status.FAILED, message=_NOT_IDEMPOTENT, ignored=False)
-                if outcome.status is Status.CHANGED or outcome in recorder.ignored_changes
+                if recorder.is_change(outcome) and not excuses(task, outcome.host)
                 else outcome
                 for outcome in task.outcomes
             ]
@@ -404,11 +439,12 @@ def require_success(code: int, message: str, recorder: Recorder | None = None) -
 def _verify(trial: Trial, record: CommandRecord, *, is_plain: bool) -> list[CheckRecord]:
     """Run the cluster's checks and the user's tests, and return those that failed."""
     tests = trial.request.tests
-    if is_plain and not tests:
+    if (is_plain and not tests) or not trial.runs_checks:
         return []
     announce(f"Running {', '.join(map(str, tests)) or 'the checks of the cluster'}")
     request = VerifyRequest(
         paths=tuple(map(str, tests)),
+        keyword=" and ".join(f"not {name}" for name in trial.excused_checks) or None,
         junit=trial.reports / "verify.xml",
         groups=trial.options.groups,
         no_builtin=is_plain,

@@ -81,7 +81,7 @@ def run_trial(
             differences=differences,
             skipped_tags=() if play.skip_tags else configured.get("skip_tags", ()),
             runs_notest=options.run_notest,
-            needs_nodes=options.on is None,
+            needs_nodes=not invocation.store.state_file.exists(),
         )
         summary = run_stages(trial)
     if request.left_out:

@@ -42,6 +42,15 @@ class PlaybookRun(Recorder):
         if record:
             record.runs.append(self)
 
+    @property
+    def has_changed(self) -> bool:
+        """Return whether a task may have changed a host. A failed one may have too."""
+        unchanged = (Status.OK, Status.SKIPPED)
+        return any(o.status not in unchanged for task in tasks_of(self) for o in task.outcomes)
+
+    def is_change(self, outcome: Outcome) -> bool:
+        return outcome.status is Status.CHANGED or outcome in self.ignored_changes
+
     def __call__(self, event: Event) -> None:
         super().__call__(event)
         if self.follower:

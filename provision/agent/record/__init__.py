@@ -1,4 +1,4 @@
-"""Describe a machine as plain data, so that `provision rehearse --since` can compare two states.
+"""Read the state of a rehearsal's machine: its files, its system, its workloads and their health.
 
-``files`` lists the file systems, and ``system`` everything else. Nothing here changes the machine.
+``provision.rehearsal`` calls these functions through ``ClusterView.call``. They change nothing.
 """

@@ -43,6 +43,7 @@ class File(NamedTuple):
         package: the package that lists the file.
         by_dpkg: whether it was last changed while dpkg ran.
         text: the content, if it is a small text that everybody can read.
+        is_original: whether it is still as its package has shipped it.
     """
 
     mode: str
@@ -53,6 +54,7 @@ class File(NamedTuple):
     by_dpkg: bool = False
     is_private: bool = False
     text: Optional[str] = None
+    is_original: bool = False
 
 
 def read(replacements: Sequence[Sequence[str]], root: str = "") -> Dict[str, File]:
@@ -117,7 +119,7 @@ class _Reader:
         is_skipped = path.startswith(_NOT_READ) or status.st_size > largest
         if is_skipped or (is_untouched and not path.startswith("/etc/")):
             return file._replace(content="{}@{}".format(status.st_size, int(status.st_mtime)))
-        return self._with_content(file, path)
+        return self._with_content(file._replace(is_original=is_untouched), path)
 
     def _with_content(self, file: File, path: str) -> File:
         try:

@@ -10,17 +10,19 @@ import itertools
 import os
 import re
 import stat
-import subprocess
 import time
-from typing import Dict, Iterator, List, Sequence
+from typing import Callable, Dict, Iterator, List, Sequence
 
 from provision.agent.packages import dpkg
+from provision.agent.record.reading import Section, Unreadable, output, text
 
-Section = Dict[str, Dict[str, str]]
-"""Maps the name of each thing of one kind to its properties."""
+UNREAD = "unread"
+"""The section that has a ``reason`` for each kind of thing that could not be read."""
 
 _KEY = re.compile(r"(?P<options>.*?)\b(?:ssh|ecdsa|sk)-\S+ (?P<key>AAAA\S+) ?(?P<comment>.*)")
-_UNIT_FIELDS = "Id,ActiveState,BusName,Type,Transient,TriggeredBy,InvocationID,ExecReload"
+_UNIT_FIELDS = "Id,ActiveState,BusName,Type,Transient,TriggeredBy,UnitFileState"
+_LISTED_UNITS = ("--type=service,timer,socket,path", "--no-legend", "--plain")
+_SWITCHED = ("enabled", "disabled", "masked")
 # These start whenever a program asks for them, or belong to the rehearsal.
 _OTHER_UNITS = re.compile(
     r"(dbus|systemd-logind)\.(service|socket)|provision-(rehearsal|simulation).*|user(-runtime-dir)?@.*"
@@ -38,34 +40,47 @@ _SETTLING, _LONGEST_SETTLING = 0.2, 20.0
 
 def read(replacements: Sequence[Sequence[str]]) -> Dict[str, Section]:
     """Return each section by name, once the machine has become quiet."""
-    _settle()
-    return {
-        "package": _packages(),
-        "user": _users(),
-        "group": {row[0]: {"ID": row[2]} for row in _rows("/etc/group", 4)},
-        "key": _keys([old for old, _ in replacements]),
-        "unit": _units(),
-        "port": _ports(),
-        "firewall rule": {rule: {} for rule in _rules() if not _OTHER_RULES.search(rule)},
-        "kernel setting": _settings(),
-        "mount": _mounts(),
+    settle()
+    readers: Dict[str, Callable[[], Section]] = {
+        "package": _packages,
+        "user": _users,
+        "group": lambda: {row[0]: {"ID": row[2]} for row in _rows("/etc/group", 4)},
+        "key": lambda: _keys([old for old, _ in replacements]),
+        "unit": _units,
+        "port": _ports,
+        "firewall rule": lambda: {rule: {} for rule in _rules() if not _OTHER_RULES.search(rule)},
+        "kernel setting": _settings,
+        "mount": _mounts,
     }
+    sections: Dict[str, Section] = {UNREAD: {}}
+    for kind, reader in readers.items():
+        try:
+            sections[kind] = reader()
+        except Unreadable as error:
+            sections[UNREAD][kind] = {"reason": str(error)}
+    return sections
 
 
-def _settle() -> None:
+def settle() -> None:
     """Wait for services that are starting. They use the CPU until they listen on their ports."""
     deadline, ticks = time.monotonic() + _LONGEST_SETTLING, _cpu_ticks()
     while time.monotonic() < deadline:
         time.sleep(_SETTLING)
         earlier, ticks = ticks, _cpu_ticks()
-        if abs(ticks - earlier) <= 1 and not _output("systemctl", "list-jobs", "--no-legend"):
+        if abs(ticks - earlier) <= 1 and not _has_jobs():
             return
+
+
+def _has_jobs() -> bool:
+    with contextlib.suppress(Unreadable):  # Reading the units reports that.
+        return bool(output("systemctl", "list-jobs", "--no-legend"))
+    return False
 
 
 def _cpu_ticks() -> int:
     ticks = 0
     for path in glob.glob("/proc/[0-9]*/stat"):
-        name, _, rest = _text(path).rpartition(")")
+        name, _, rest = text(path).rpartition(")")
         is_cluster = name.endswith(("(consul", "(dockerd", "(containerd"))  # They never rest.
         if rest and not is_cluster and path != "/proc/{}/stat".format(os.getpid()):
             ticks += sum(map(int, rest.split()[11:13]))
@@ -73,10 +88,10 @@ def _cpu_ticks() -> int:
 
 
 def _packages() -> Section:
-    stanzas = _text(dpkg.EXTENDED_STATES).split("\n\n")
+    stanzas = text(dpkg.EXTENDED_STATES).split("\n\n")
     automatic = {stanza.split()[1] for stanza in stanzas if "Auto-Installed: 1" in stanza}
     fields = "${db:Status-Abbrev}\t${Package}\t${Version}\n"
-    rows = (line.split("\t") for line in _output("dpkg-query", "-Wf", fields).splitlines())
+    rows = (line.split("\t") for line in output("dpkg-query", "-Wf", fields).splitlines())
     return {
         name: {
             "version": version,
@@ -113,7 +128,7 @@ def _users() -> Section:
 def _keys(own_keys: Sequence[str]) -> Section:
     keys = {}
     for row in _rows("/etc/passwd", 7):
-        for line in _text(row[5] + "/.ssh/authorized_keys").splitlines():
+        for line in text(row[5] + "/.ssh/authorized_keys").splitlines():
             match = _KEY.fullmatch(line.strip())
             if not match or line.startswith("#") or match.group("key") in own_keys:
                 continue
@@ -125,35 +140,48 @@ def _keys(own_keys: Sequence[str]) -> Section:
     return keys
 
 
+def loaded_units(more_fields: str) -> Iterator[Dict[str, str]]:
+    """Yield the properties of the units that run or have failed, unless that is a matter of chance.
+
+    Raises:
+        Unreadable: systemd does not answer.
+    """
+    listed = output("systemctl", "list-units", *_LISTED_UNITS).splitlines()
+    names = [line.split()[0] for line in listed]
+    properties = "--property={},{}".format(_UNIT_FIELDS, more_fields)
+    blocks = output("systemctl", "show", properties, "--", *names).split("\n\n") if names else []
+    for block in blocks:
+        fields: Dict[str, str] = {}
+        for name, _, value in (line.partition("=") for line in block.splitlines()):
+            fields[name] = fields[name] + "\n" + value if name in fields else value
+        is_job = fields.get("Type") == "oneshot" and fields.get("TriggeredBy")
+        is_on_demand = fields.get("BusName") and fields.get("UnitFileState") not in _SWITCHED
+        is_other = fields["Transient"] == "yes" or _OTHER_UNITS.fullmatch(fields["Id"])
+        if not (is_job or is_on_demand or is_other):
+            yield fields
+
+
 def _units() -> Section:
-    kinds = "--type=service,timer,socket,path"
-    plain = (kinds, "--no-legend", "--plain")
-    files = (line.split() for line in _output("systemctl", "list-unit-files", *plain).splitlines())
+    files = map(str.split, output("systemctl", "list-unit-files", *_LISTED_UNITS).splitlines())
     units = {
         row[0]: {"boot": row[1], "state": "inactive"}
         for row in files
-        if row[1] in ("enabled", "disabled", "masked") and "@." not in row[0]
+        if row[1] in _SWITCHED and "@." not in row[0] and not _OTHER_UNITS.fullmatch(row[0])
     }
-    names = [line.split()[0] for line in _output("systemctl", "list-units", *plain).splitlines()]
-    blocks = _output("systemctl", "show", "--property=" + _UNIT_FIELDS, "--", *names).split("\n\n")
-    for block in filter(None, blocks):
-        fields = dict(line.partition("=")[::2] for line in block.splitlines())
-        is_job = fields.get("Type") == "oneshot" and fields.get("TriggeredBy")
-        is_on_demand = fields.get("BusName") and fields["Id"] not in units
-        if is_job or is_on_demand or fields["Transient"] == "yes":
-            continue
-        reloads = re.findall(r"(?m)^ExecReload=.* pid=([1-9]\d*)", block)
+    for fields in loaded_units("InvocationID,ExecReload,SubState"):
+        reloads = re.findall(r" pid=([1-9]\d*)", fields.get("ExecReload", ""))
+        state = "failed" if fields["SubState"] == "auto-restart" else fields["ActiveState"]
         units.setdefault(fields["Id"], {"boot": "static"}).update(
-            state=fields["ActiveState"], start=fields["InvocationID"], reload=" ".join(reloads)
+            state=state, start=fields["InvocationID"], reload=" ".join(reloads)
         )
-    return {name: unit for name, unit in units.items() if not _OTHER_UNITS.fullmatch(name)}
+    return units
 
 
 def _ports() -> Section:
     """Return the listening ports. One whose number may be random has the property ``program``."""
     addresses: Dict[str, List[str]] = {}
     programs = {}
-    for line in _output("ss", "-Hlntup").splitlines():
+    for line in output("ss", "-Hlntup").splitlines():
         protocol, _, _, _, local = line.split()[:5]
         address, _, port = local.rpartition(":")
         program = line.partition('users:(("')[2].partition('"')[0]
@@ -175,7 +203,7 @@ def _ports() -> Section:
 def _rules() -> Iterator[str]:
     for program in ("iptables", "ip6tables"):
         table = ""
-        for line in _output(program + "-save").splitlines():
+        for line in output(program + "-save").splitlines():
             table = line[1:] if line.startswith("*") else table
             prefix = program if table == "filter" else "{} -t {}".format(program, table)
             if line.startswith("-A"):
@@ -183,7 +211,7 @@ def _rules() -> Iterator[str]:
             elif line.startswith(":") and line.split()[1] == "DROP":
                 yield "{} -P {} DROP".format(prefix, line[1:].split()[0])
     place: List[str] = []
-    for line in map(str.strip, _output("nft", "--stateless", "list", "ruleset").splitlines()):
+    for line in map(str.strip, output("nft", "--stateless", "list", "ruleset").splitlines()):
         if line.endswith("{") and "=" not in line:
             place.append(" ".join(line.split()[1:-1]))
         elif line == "}":
@@ -200,12 +228,12 @@ def _settings() -> Section:
             name = path[len("/proc/sys/") :].replace("/", ".")
             with contextlib.suppress(OSError):
                 if not _OTHER_SETTINGS.fullmatch(name) and os.stat(path).st_mode & stat.S_IWUSR:
-                    settings[name] = {"value": " ".join(_text(path).split())}
+                    settings[name] = {"value": " ".join(text(path).split())}
     return settings
 
 
 def _mounts() -> Section:
-    rows = (line.split() for line in _text("/proc/self/mounts").splitlines())
+    rows = (line.split() for line in text("/proc/self/mounts").splitlines())
     return {
         row[1]: {"type": _file_system(row[0], row[2]), "access": row[3].partition(",")[0]}
         for row in rows
@@ -221,20 +249,5 @@ def _file_system(source: str, kind: str) -> str:
 
 
 def _rows(path: str, fields: int) -> List[List[str]]:
-    rows = (line.split(":") for line in _text(path).splitlines())
+    rows = (line.split(":") for line in text(path).splitlines())
     return [row for row in rows if len(row) == fields]
-
-
-def _text(path: str) -> str:
-    with contextlib.suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
-        return file.read()
-    return ""
-
-
-def _output(*command: str) -> str:
-    """Return what a program prints, or nothing if the machine lacks it."""
-    environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    with contextlib.suppress(OSError):
-        result = subprocess.run(command, env=environment, capture_output=True, check=False)
-        return result.stdout.decode("utf-8", "replace").strip("\n")
-    return ""

@@ -61,6 +61,14 @@ _LIMITS = {
     ),
 }
 """Maps a limit of containers to patterns of the messages that it causes."""
+_UNITS_OF_HARDWARE = re.compile(
+    r"(acpid|apparmor|auditd|console-setup|cpufreq|fancontrol|haveged|ipmi|irqbalance|iscsi|kdump"
+    r"|keyboard-setup|lm-sensors|loadcpufreq|lvm2|mcelog|mdadm|mdmonitor|multipath|nfs-|nvmefc|nvmf"
+    r"|open-iscsi|open-vm-tools|openipmi|qemu-guest-agent|rasdaemon|rng|rpc-|smartd|smartmontools"
+    r"|systemd-(modules-load|networkd-wait-online|timesyncd)|thermald|tlp|watchdog|zfs|zram)"
+    r"[\w@-]*\.\w+"
+)
+"""Units that need devices or a kernel of their own. Packages often recommend them."""
 _MISSING_TOOL = rf"\bwget\b.{{0,20}}{_ABSENT}|{_ABSENT}.{{0,30}}\bwget\b"
 _UNKNOWN_SETTING = r"/proc/sys/.*No space left|No space left.*/proc/sys/"
 
@@ -116,13 +124,29 @@ def _some(names: Sequence[str]) -> str:
 
 def reason(failure: str) -> str | None:
     """Return a hint if a task has failed because a container cannot do it."""
-    # The patterns take quadratic time in a long line.
-    text = "\n".join(line[:1000] for line in failure.replace("\\n", "\n").splitlines())
+    text = _short_lines(failure)
     if re.search(_UNKNOWN_SETTING, text):
         return "the simulated /proc/sys reports an unknown setting as a lack of space"
     if re.search(_MISSING_TOOL, text):
         return "install wget in the playbook; only some of Debian's images have it"
-    for limit, patterns in _LIMITS.items():
+    return limit(failure)
+
+
+def limit(failure: str) -> str | None:
+    """Return the limit of containers that a message shows, with its remedy."""
+    text = _short_lines(failure)
+    for description, patterns in _LIMITS.items():
         if any(re.search(pattern, text) for pattern in patterns):
-            return f"{limit}, so {_USE_VMS}"
+            return f"{description}, so {_USE_VMS}"
     return None
+
+
+def limit_of_unit(name: str) -> str | None:
+    """Return why a unit cannot work in a container, with the remedy."""
+    is_limited = _UNITS_OF_HARDWARE.fullmatch(name)
+    return f"a container has no devices or kernel of its own, so {_USE_VMS}" if is_limited else None
+
+
+def _short_lines(text: str) -> str:
+    """Return a text with cut lines, because the patterns take quadratic time in a long one."""
+    return "\n".join(line[:1000] for line in text.replace("\\n", "\n").splitlines())

@@ -1,5 +1,6 @@
 """Measure what a change to a project does to machines, for `provision rehearse --since`.
 
-``revision`` unpacks the starting point, ``record`` reads the machines, and ``evidence`` notes what
-the tasks have touched. ``comparison`` turns two records into changes, and is a pure function.
+``revision`` checks the starting point out, ``recording`` observes a build and its ``inputs``, and
+``record`` reads the machines. ``measurement`` observes the last run, and lets ``attribution`` find
+the edit's share of what ``comparison`` shows. These two are pure functions.
 """

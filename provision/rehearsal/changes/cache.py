@@ -2,36 +2,47 @@
 
 CACHE/since/                    a workspace that no other command lists
     clusters/since-KEY/         the cluster, which has machines only while a command uses it
-    KEY/                        the revision's files and its record
+    KEY/                        the revision's files, its record, and the stamps of its inputs
     KEY.lock
 """
 
+import hashlib
+import json
 import shutil
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from provision import whole_file
 from provision.cluster import snapshot_files
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands import snapshot
 from provision.cluster.commands.down import down
-from provision.cluster.connections.each_machine import on_each_machine, raise_failures
+from provision.cluster.connections.each_machine import (
+    on_each_machine,
+    raise_failures,
+    wait_for_interrupted_machines,
+)
 from provision.cluster.steps.caller import consenting
-from provision.errors import ProvisionError
+from provision.errors import DataError, ProvisionError
+from provision.interrupts import uninterrupted
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
 from provision.printing import inform
-from provision.rehearsal.changes import comparison, record
+from provision.rehearsal.changes import comparison, inputs, record
 from provision.rehearsal.changes.file_changes import Sides
-from provision.rehearsal.changes.record import MachineRecord, Record
+from provision.rehearsal.changes.measurement import Baseline
+from provision.rehearsal.changes.record import Machines, Record
+from provision.rehearsal.secrecy import Screen
+from provision.terminal import clean
 from provision.transport.pool import SessionPool
 
 MOST_ENTRIES = 3
-LIFETIME = 7 * 86400
+LIFETIME = 86400
 
 _SNAPSHOT = "revision"
 _SHORTEST_BUILD = 6.0
@@ -42,6 +53,10 @@ _TEMPORARY_FILES = (
 )
 
 
+class Unusable(Exception):
+    """New machines could differ from the cached ones."""
+
+
 @dataclass(frozen=True, slots=True)
 class Entry:
     """The place of one revision's machines. Only ``entry`` may create one."""
@@ -50,8 +65,12 @@ class Entry:
     folder: Path
 
     @property
-    def record_file(self) -> Path:
+    def _record(self) -> Path:
         return self.folder / "record.json"
+
+    @property
+    def _stamps(self) -> Path:
+        return self.folder / "stamps.json"
 
     @property
     def _unsuitable(self) -> Path:
@@ -59,46 +78,83 @@ class Entry:
 
     @property
     def has_snapshot(self) -> bool:
-        return _SNAPSHOT in snapshot_files.names(self.store) and self.record_file.exists()
+        return _SNAPSHOT in snapshot_files.names(self.store) and self._stamps.exists()
 
-    def restore(self, replacements: Sequence[tuple[str, str]]) -> Record | None:
-        """Bring the machines back, and return their record. None means that they must be built."""
-        restored = None
+    def restore(
+        self, replacements: Sequence[tuple[str, str]], fresh: Record | None
+    ) -> Baseline | None:
+        """Bring the machines back. None means that they must be built.
+
+        Parameters:
+            fresh: has the packages that a machine gets today.
+        """
         if self.has_snapshot:
             try:
-                restored = self._restored(replacements)
-            except (ProvisionError, ValueError) as error:  # Docker may have lost it, or its subnet.
-                inform(Notice.note(f"the cached machines cannot be restored: {error}"))
-        if restored is None:
-            _remove_cluster(self.store)
-        return restored
+                return self._restored(self.read(fresh), replacements)
+            except (Unusable, ProvisionError) as error:  # Docker may have lost it, or its subnet.
+                inform(clean(Notice.note(f"the cached machines are not used: {error}")))
+        self._stamps.unlink(missing_ok=True)
+        _remove_cluster(self.store)
+        return None
 
-    def _restored(self, replacements: Sequence[tuple[str, str]]) -> Record | None:
+    def read(self, fresh: Record | None) -> Record:
+        """Return the record, if a new build would give the same. Raises Unusable."""
+        try:
+            content, saved = self._record.read_bytes(), json.loads(self._stamps.read_bytes())
+        except OSError, ValueError:
+            raise Unusable("their record is damaged") from None
+        if not isinstance(saved, dict) or saved.pop("", None) != _digest(content):
+            raise Unusable("their record is damaged")
+        old = Record.load(content)
+        for name, stamp in inputs.stamps(old.paths, old.variables).items():
+            if saved.get(name) != stamp:
+                raise Unusable(f"{name} has changed")
+        for name in _other_versions(old.machines, fresh.machines if fresh else {}):
+            raise Unusable(f"new machines get another version of {name}")
+        return old
+
+    def write(self, old: Record) -> None:
+        """Store a record with the present state of what its runs have read."""
+        old = replace(old, paths=[path for path in old.paths if self._is_input(Path(path))])
+        content = old.dump()
+        whole_file.write(self._record, content)
+        stamps = inputs.stamps(old.paths, old.variables) | {"": _digest(content.encode())}
+        whole_file.write(self._stamps, json.dumps(stamps))
+
+    def _is_input(self, path: Path) -> bool:
+        """Return false for provision's own state, and for the guard, which each run touches."""
+        cache = self.store.root.parent.resolve()
+        if path.is_relative_to(cache):
+            return path.is_relative_to(cache / "galaxy") or path.name == "rehearsal-seed"
+        return not any(part.startswith("provision-guard-") for part in path.parts)
+
+    def _restored(self, old: Record, replacements: Sequence[tuple[str, str]]) -> Baseline:
         with consenting(yes=True):
             snapshot.restore(self.store.root, self.store.name, _SNAPSHOT)
-        saved = Record.read(self.record_file)
         booted = record.take(Cluster.open(self.store.root, self.store.name), replacements)
-        if differences := _changed_by_boot(saved, booted):
+        if booted.keys() != old.machines.keys():
+            raise Unusable("some are missing")
+        machines = {name: now.with_history(old.machines[name]) for name, now in booted.items()}
+        if differences := changed_by_boot(old, machines):
             self._unsuitable.touch()
-            listed = "; ".join(differences[:3])
-            inform(
-                Notice.note(f"these machines are not cached, because a boot changes them: {listed}")
-            )
-            return None
-        machines = {name: now.with_history(saved.machines[name]) for name, now in booted.items()}
-        return Record(machines, saved.secrets)
+            raise Unusable(f"a boot changes them: {'; '.join(differences[:3])}")
+        return Baseline(old, machines, replacements)
 
-    def save(self, build_seconds: float) -> None:
+    def save(self, old: Record, build_seconds: float) -> None:
         """Save the new machines, if a restore would be faster and give the same."""
         cluster = Cluster.open(self.store.root, self.store.name)
         is_slow_to_restore = bool(cluster.nodes) or not cluster.capabilities.uses_node_images
         if is_slow_to_restore or build_seconds < _SHORTEST_BUILD or self._unsuitable.exists():
+            return
+        if obstacle := why_not_cached(old):
+            inform(clean(Notice.note(f"these machines are not cached, because of {obstacle}")))
             return
         with SessionPool() as sessions:
             view = cluster.as_machines().view(sessions)
             answers, _ = view.ask_each(view.nodes, lambda node: view.run(node, *_TEMPORARY_FILES))
         if not any(answer.stdout for answer in answers.values()):  # A boot empties /tmp.
             snapshot.save(self.store.root, self.store.name, _SNAPSHOT)
+            self.write(old)
 
     def release(self) -> None:
         """Remove the machines, and everything else unless there is a snapshot."""
@@ -130,8 +186,10 @@ def entry(key: str) -> Iterator[Entry | None]:
                 reserved.folder.mkdir(exist_ok=True)
             yield reserved
         finally:
-            if reserved:
-                reserved.release()
+            with uninterrupted():
+                if reserved:
+                    wait_for_interrupted_machines()
+                    reserved.release()
 
 
 def clear() -> None:
@@ -175,16 +233,43 @@ def _built_at(folder: Path) -> float:
 
 
 def _remove_cluster(store: ClusterStore) -> None:
-    if store.directory.exists():
+    if not store.directory.exists():
+        return
+    try:
+        down(store.root, store.name)
+    except DataError:  # Without its damaged files, `down` finds the machines by their labels.
+        shutil.rmtree(store.directory)
+        store.directory.mkdir()
         down(store.root, store.name)
 
 
-def _changed_by_boot(saved: Record, booted: Mapping[str, MachineRecord]) -> list[str]:
-    """Return the units, ports, rules, settings and mounts that are not as they were."""
+def _digest(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()
+
+
+def why_not_cached(old: Record) -> str:
+    """Return what could turn out otherwise in another build with the same inputs, or ""."""
+    if any(state.problems for state in old.states):
+        return "a broken service"
+    if any(machine.unread for state in old.states for machine in state.machines.values()):
+        return "a program that has not answered"
+    return ", ".join(old.unrecorded)
+
+
+def _other_versions(old: Machines, fresh: Machines) -> Iterator[str]:
+    for name in old.keys() & fresh.keys():
+        before, now = (side[name].sections.get("package", {}) for side in (old, fresh))
+        common = before.keys() & now.keys()
+        yield from (own for own in common if before[own]["version"] != now[own]["version"])
+
+
+def changed_by_boot(old: Record, booted: Machines) -> list[str]:
+    """Return what is not as it was in the revision's record."""
+    screen = Screen(old.secrets)
     return [
-        saved.secrets.masked(f"{change.sign} {change.text} on {name}")
+        f"{change.sign} {change.text} on {name}"
         for name, machine in booted.items()
-        for change in comparison.section_changes(
-            Sides(saved.machines[name], machine, is_same_machine=False, secrets=saved.secrets)
+        for change in comparison.compare(
+            Sides(old.machines[name], machine, screen, is_same_machine=False)
         )
     ]

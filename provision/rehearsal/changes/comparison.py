@@ -5,16 +5,19 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from itertools import combinations
 
-from provision.agent.record.system import Section
+from provision.agent.record.reading import Section
 from provision.rehearsal.changes import file_changes
 from provision.rehearsal.changes.file_changes import Sides
+from provision.rehearsal.secrecy import Trust, names_secret
 from provision.report.changes import Change
 from provision.terminal import quantity
 
 _HASHES = {
     "user": "its password changes",
     "key": "its options change",
-    "service": "its other settings change",
+    "image": "it is another image",
+    "config": "its content changes",
+    "secret": "its content changes",
     "Consul key": "its value changes",
 }
 """What it means that the property ``hash`` differs."""
@@ -23,8 +26,14 @@ _SHOWN_IF_NEW = {
     "key": ("comment",),
     "label": ("value",),
     "mount": ("type",),
-    "service": ("image", "replicas", "ports", "labels"),
+    "swarm": ("role",),
+    "container": ("image", "ports"),
+    "service": ("image", "replicas", "ports"),
 }
+_COMMON_SETTINGS = ("image", "networks", "ports", "replicas", "state")
+"""Other settings of containers and services often have secrets."""
+_WITHOUT_SECRETS = ("key", "package", "port")
+"""The names of these kinds are versions, numbers and fingerprints."""
 _OWN_TO_MACHINE = ("ID", "hash", "start", "reload")
 _MOST_SINGLE_RULES = 8
 _CHAIN = re.compile(r"ip6?tables( -t \S+)? -A \S+|nft [^:]*")
@@ -37,18 +46,21 @@ Properties = Mapping[str, str]
 def compare(sides: Sides) -> list[Change]:
     """Return how the new state differs from the old one, without any secret."""
     changes = file_changes.compare(sides) + section_changes(sides)
-    mask = sides.secrets.masked
-    return [
-        replace(c, name=mask(c.name), text=mask(c.text), lines=tuple(map(mask, c.lines)))
-        for c in changes
-    ]
+    return [_screened(sides, change) for change in changes]
+
+
+def _screened(sides: Sides, change: Change) -> Change:
+    is_plain = change.kind in _WITHOUT_SECRETS
+    hide = sides.screen.without_known if is_plain else sides.screen.name
+    return replace(change, name=hide(change.name), text=hide(change.text))
 
 
 def section_changes(sides: Sides) -> list[Change]:
     """Return the changes of everything but files."""
     special = {"package": _packages, "unit": _units, "port": _ports, "firewall rule": _rules}
     changes: list[Change] = []
-    for kind in {**sides.old.sections, **sides.new.sections}:
+    unread = {*sides.old.unread, *sides.new.unread}
+    for kind in (k for k in {**sides.old.sections, **sides.new.sections} if k not in unread):
         old, new = sides.old.sections.get(kind, {}), sides.new.sections.get(kind, {})
         if not sides.is_same_machine:
             old, new = _without_own_values(kind, old), _without_own_values(kind, new)
@@ -58,7 +70,7 @@ def section_changes(sides: Sides) -> list[Change]:
 
 
 def _without_own_values(kind: str, section: Section) -> Section:
-    own = ("ID",) if kind == "key" else _OWN_TO_MACHINE
+    own = ("ID",) if kind in ("config", "key") else _OWN_TO_MACHINE
     return {
         name: {key: value for key, value in properties.items() if key not in own}
         for name, properties in section.items()
@@ -72,6 +84,9 @@ def _differing(old: Section, new: Section) -> list[str]:
 def _plain(sides: Sides, kind: str, old: Section, new: Section) -> Iterator[Change]:
     users = [record.sections.get("user", {}) for record in (sides.old, sides.new)]
     for name in _differing(old, new):
+        if name in old and name in new and kind in ("container", "service"):
+            yield _of_workload(sides, kind, name, old[name], new[name])
+            continue
         if name in old and name in new:
             details = "; ".join(_properties(kind, old[name], new[name]))
             yield Change("~", kind, name, f"{kind} {name} ({details})")
@@ -85,6 +100,28 @@ def _plain(sides: Sides, kind: str, old: Section, new: Section) -> Iterator[Chan
         ]
         text = f"{kind} {name}" + (f" ({'; '.join(shown)})" if shown else "")
         yield Change("+" if name in new else "-", kind, name, text)
+
+
+def _of_workload(sides: Sides, kind: str, name: str, old: Properties, new: Properties) -> Change:
+    """Return the change of a container or a service, with two lines for each setting."""
+    keys = sorted({*old, *new} - {"start"})
+    settings = [key for key in keys if old.get(key, "") != new.get(key, "")]
+    if not settings:
+        return Change("!", kind, name, f"{kind} {name} restarts")
+    lines = []
+    for key in settings if sides.shows_content else ():
+        for sign, value in (("-", old.get(key)), ("+", new.get(key))):
+            if value:
+                shown = sides.screen.line(value, _trust_in_setting(key, value))
+                lines.append(f"{sign} {sides.screen.name(key)}: {shown}")
+    return Change("~", kind, name, f"{kind} {name} ({', '.join(settings)})", lines=tuple(lines))
+
+
+def _trust_in_setting(name: str, value: str) -> Trust | None:
+    is_of_engine = name[0].isupper()  # such as Memory, unlike `environment NAME`
+    if names_secret(name) or not (is_of_engine or name in _COMMON_SETTINGS):
+        return Trust.NOTHING
+    return None if value.isdigit() else Trust.NUMBERS
 
 
 def _properties(kind: str, old: Properties, new: Properties) -> Iterator[str]:
@@ -191,7 +228,7 @@ def _random_ports(sides: Sides, own: Section, others: Section) -> dict[str, list
 def _rules(sides: Sides, old: Section, new: Section) -> Iterator[Change]:
     kind, task = "firewall rule", sides.tasks.get(("firewall rule", ""), "")
     for sign, rules, others in (("+", new, old), ("-", old, new)):
-        texts = [sides.secrets.masked_line(rule) for rule in rules if rule not in others]
+        texts = [sides.screen.line(rule) for rule in rules if rule not in others]
         if len(texts) <= _MOST_SINGLE_RULES:
             yield from (Change(sign, kind, text, f"{kind} {text}", task) for text in texts)
             continue
@@ -201,8 +238,8 @@ def _rules(sides: Sides, old: Section, new: Section) -> Iterator[Change]:
         lines = tuple(f"{sign} {text}" for text in texts)
         yield Change(sign, kind, "", quantity(len(texts), kind), task, lines)
     for chain, first, second in _swapped_rules(old, new):
-        lines = (f"+ {sides.secrets.masked_line(first)}", "  comes before")
-        lines += (f"+ {sides.secrets.masked_line(second)}",)
+        lines = (f"+ {sides.screen.line(first)}", "  comes before")
+        lines += (f"+ {sides.screen.line(second)}",)
         yield Change("~", kind, chain, f"the order of the firewall rules in {chain}", task, lines)
 
 

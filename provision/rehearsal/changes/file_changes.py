@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
 from provision.agent.record.files import File
-from provision.rehearsal.changes.evidence import Secrets
 from provision.rehearsal.changes.record import MachineRecord
+from provision.rehearsal.secrecy import Screen, Trust
 from provision.report.changes import Change
 from provision.terminal import quantity
 
@@ -49,9 +49,9 @@ class Sides:
 
     old: MachineRecord
     new: MachineRecord
+    screen: Screen
     is_same_machine: bool = True
     tasks: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    secrets: Secrets = field(default_factory=Secrets)
     ignored_paths: Sequence[str] = ()
     shows_content: bool = True
     ignored: Counter[str] = field(default_factory=Counter)
@@ -68,7 +68,7 @@ def compare(sides: Sides) -> list[Change]:
         elif not judge.is_told_elsewhere(path):
             paths.append(path)
     backups = [path for path in paths if _original(path) and _sign(sides, path) != "~"]
-    others = [path for path in paths if path not in backups]
+    others = sorted(set(paths).difference(backups))
     return [*_folded(sides, others), *_of_backups(sides, backups)]
 
 
@@ -198,7 +198,10 @@ def _folded(sides: Sides, paths: Sequence[str]) -> Iterator[Change]:
             yield from (_of_file(sides, path) for path in group)
             continue
         inside = [path for path in group if path != folder]
-        lines = tuple(f"{_sign(sides, path)} {path.removeprefix(folder + '/')}" for path in inside)
+        lines = tuple(
+            f"{_sign(sides, path)} {sides.screen.name(path.removeprefix(folder + '/'))}"
+            for path in inside
+        )
         text = f"{folder}/, {quantity(len(inside), 'file')}"
         yield Change(_sign(sides, folder), "file", folder, text, _task(sides, folder), lines)
 
@@ -241,7 +244,9 @@ def _of_file(sides: Sides, path: str) -> Change:
     has_new_content = new is not None and new.content != (old.content if old else "")
     if has_new_content and file.mode.startswith("-"):
         reason = _why_withheld(sides, path, [side for side in (old, new) if side])
-        lines = () if reason else _diff(sides, (old.text or "") if old else "", file.text or "")
+        if not reason:
+            trust = sides.screen.trust_in(path, is_of_package=_is_in_package(sides, path))
+            lines = _diff(sides.screen, trust, (old.text or "") if old else "", file.text or "")
         if old and not lines:
             details.append(f"its content changes, {reason or 'in its line endings'}")
     text += f" ({'; '.join(details)})" if details else ""
@@ -251,20 +256,27 @@ def _of_file(sides: Sides, path: str) -> Change:
 def _why_withheld(sides: Sides, path: str, files: Sequence[File]) -> str:
     if any(file.is_private for file in files):
         return "and not everybody can read it"
-    is_secret = path in sides.secrets.in_files or path in sides.secrets.files
-    if is_secret or not sides.shows_content:
+    if path in sides.screen.secrets.in_files or not sides.shows_content:
         return "and may be secret"
     return "and is no small text" if any(file.text is None for file in files) else ""
 
 
-def _diff(sides: Sides, old: str, new: str) -> tuple[str, ...]:
+def _is_in_package(sides: Sides, path: str) -> bool:
+    """Return whether a package has a file, or the folder for such files, as it has /etc/ssh."""
+    folder = posixpath.dirname(path)
+    places = [path, folder] if folder.startswith("/etc/") else [path]
+    files = (sides.new.files.get(place) for place in places)
+    return any(file.package or file.by_dpkg for file in files if file)
+
+
+def _diff(screen: Screen, trust: Trust | None, old: str, new: str) -> tuple[str, ...]:
     before, after = old.splitlines(), new.splitlines()
     lines: list[str] = []
     for tag, *bounds in difflib.SequenceMatcher(None, before, after).get_opcodes():
         if tag != "equal":
             removed, added = before[bounds[0] : bounds[1]], after[bounds[2] : bounds[3]]
-            lines += [f"- {sides.secrets.masked_line(line)}" for line in removed]
-            lines += [f"+ {sides.secrets.masked_line(line)}" for line in added]
+            lines += [f"- {screen.line(line, trust)}" for line in removed]
+            lines += [f"+ {screen.line(line, trust)}" for line in added]
     if len(lines) > _MOST_LINES:
         lines[_MOST_LINES:] = [f"  ... and {quantity(len(lines) - _MOST_LINES, 'more line')}"]
     return tuple(lines)

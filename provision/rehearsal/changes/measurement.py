@@ -1,138 +1,120 @@
-"""Record the machines around a run of a playbook, and build the report."""
+"""Observe the working tree's run on the machines of a revision, and build the report."""
 
-import fnmatch
+import os
+import re
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from pathlib import Path
-from typing import Any
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from functools import reduce
+from operator import attrgetter, or_
 
 from provision import grouping
-from provision.cluster.cluster import Cluster
-from provision.cluster.inventories import description, source
-from provision.cluster.rehearsal import network_exceptions
-from provision.errors import UsageError
+from provision.errors import ProvisionError
 from provision.inventory.rehearsal import Rehearsal
-from provision.machines.store import ClusterStore
-from provision.rehearsal.changes import comparison, record
-from provision.rehearsal.changes.evidence import Evidence
+from provision.rehearsal import settings
+from provision.rehearsal.changes import attribution, record, unmeasured
+from provision.rehearsal.changes.attribution import Breakage, Caused
 from provision.rehearsal.changes.file_changes import Sides
-from provision.rehearsal.changes.record import MachineRecord, Record
+from provision.rehearsal.changes.record import Machines, Record
+from provision.rehearsal.changes.recording import Witness
 from provision.rehearsal.changes.revision import Revision
+from provision.rehearsal.health import Problem, Unhealthy
+from provision.rehearsal.secrecy import Screen, Secrets
 from provision.report import changes
-from provision.report.changes import Change, ChangeReport
-from provision.report.record import CommandRecord
-from provision.runner.events import Status, Subscriber
+from provision.report.changes import CLUSTER, ChangeReport
+from provision.report.record import CommandRecord, TaskRecord
 from provision.testing import stages
-from provision.testing.verdict import PlaybookRun, tasks_of
+from provision.testing.stages import Trial
+from provision.testing.verdict import tasks_of
 
-IGNORED_PATHS = "machine_ignored_paths"
-
-_MOST_SKIPPED_TASKS = 8
-_UNMEASURED_MODULES = (
-    "mysql_*",
-    "mariadb_*",
-    "postgresql_*",
-    "mongodb_*",
-    "rabbitmq_*",
-    "docker_container*",
-    "docker_compose*",
-)
-"""What these modules change is in a database's files, or in those of Docker."""
+_MESSAGE_LINES = 10
+_OF_SET_UP = re.compile(r"(provision|requirements|vault-substitutes)\.ya?ml")
+"""These files take effect before the playbook runs."""
 
 
-@dataclass
-class Recording:
-    """An ``Observer`` that shows the run's progress, and then writes the machines' record."""
-
-    file: Path
-    progress: Subscriber
-    replacements: Sequence[tuple[str, str]] = ()
-    evidence: Evidence = field(default_factory=Evidence)
-
-    def before(self, store: ClusterStore, run: PlaybookRun) -> None:
-        run.witness, run.follower = self.evidence, self.progress
-
-    def after(self, store: ClusterStore, command: CommandRecord) -> None:
-        machines = record.take(_open(store), self.replacements)
-        Record(machines, self.evidence.secrets()).write(self.file)
-
-    def conclude(self) -> None:
-        """Add nothing to the verdict."""
-
-
-@dataclass
-class Measurement:
-    """An ``Observer`` of the working tree's run on the machines of a revision.
+@dataclass(frozen=True, slots=True)
+class Baseline:
+    """The machines of a revision.
 
     Parameters:
-        old: the machines as the revision has left them.
-        fresh: machines that have only had the working tree, if leftovers are measured.
-        replacements: those with which ``old`` was recorded.
-        knows_secrets: false if another runner reads the vault and ``no_log``.
-        failure_if_new: why there is no ``fresh``, if the working tree has failed on new machines.
+        machines: as they are now, which may be after a boot.
+        replacements: those with which they were recorded.
     """
 
-    revision: Revision
-    old: Record
-    fresh: Record | None
+    record: Record
+    machines: Machines
     replacements: Sequence[tuple[str, str]] = ()
-    knows_secrets: bool = True
-    failure_if_new: str = ""
-    report: ChangeReport | None = None
-    _evidence: Evidence = field(default_factory=Evidence)
-    _run: PlaybookRun = field(default_factory=PlaybookRun)
-    _new_hosts: dict[str, MachineRecord] = field(default_factory=dict)
-    _ignored_paths: dict[str, list[str]] = field(default_factory=dict)
 
-    def before(self, store: ClusterStore, run: PlaybookRun) -> None:
-        self._run, run.witness = run, self._evidence
-        cluster = _open(store)
-        rehearsal = description.of_cluster(cluster.store, cluster.declaration)
-        self._ignored_paths = _ignored_paths(cluster, rehearsal)
-        if names := self._ignored_paths.keys() - self.old.machines.keys():
-            self._new_hosts = record.take(cluster, self.replacements, names=names)
 
-    def after(self, store: ClusterStore, command: CommandRecord) -> None:
-        cluster = _open(store)
-        rehearsal = description.of_cluster(cluster.store, cluster.declaration)
-        before = {**self.old.machines, **self._new_hosts}
-        after = record.take(cluster, self.replacements)
-        secrets = self.old.secrets | self._evidence.secrets()
-        secrets |= self.fresh.secrets if self.fresh else secrets
-        ignored: Counter[str] = Counter()
-        effects: dict[str, list[Change]] = {}
-        leftovers: dict[str, list[Change]] = {}
-        for name in (name for name in (*self._ignored_paths, record.CLUSTER) if name in after):
-            old = before.get(name, MachineRecord())
-            sides = Sides(
-                old,
-                after[name].with_history(old),
-                tasks=self._tasks(rehearsal, name),
-                secrets=secrets,
-                ignored_paths=self._ignored_paths.get(name, ()),
-                shows_content=self.knows_secrets,
-                ignored=ignored,
-            )
-            effects[name] = comparison.compare(sides)
-            if self.fresh and name in self.fresh.machines:
-                fresh = self.fresh.machines[name]
-                to_fresh = replace(sides, old=fresh, is_same_machine=False, tasks={})
-                leftovers[name] = comparison.compare(to_fresh)
-        quiet_hosts = {h for s in rehearsal.imitated if not effects.get(s.name) for h in s.hosts}
-        self.report = command.changes = ChangeReport(
-            revision=self.revision.name,
-            commit=self.revision.commit,
-            effects=changes.grouped(effects),
-            left_behind=changes.grouped(_with_signs(leftovers, "+~")),
-            missing=changes.grouped(_with_signs(leftovers, "-")),
-            has_leftovers=self.fresh is not None,
-            ignored=dict(ignored),
-            notes=[secrets.masked(note) for note in self._notes(cluster, quiet_hosts)],
+class Measurement(Witness):
+    """Compares the working tree's run with what workers have recorded.
+
+    Attributes:
+        old: None if the revision has failed, so that the working tree runs on new machines.
+        fresh: machines that have only had the working tree, if leftovers are measured.
+        failure_of_old, failure_if_new: the output of these two builds, if they have failed.
+    """
+
+    def __init__(self, revision: Revision, *, knows_secrets: bool) -> None:
+        """``knows_secrets`` is false if another runner reads the vault and ``no_log``."""
+        super().__init__(revision.root)
+        self.revision, self._knows_secrets = revision, knows_secrets
+        self.old: Baseline | None = None
+        self.fresh: Record | None = None
+        self.failure_of_old = self.failure_if_new = ""
+        self._report = ChangeReport(revision.name, revision.commit)
+        self._new_hosts: Machines = {}
+        self._after: Machines = {}
+        self._excusable: list[set[str]] = []
+        self._excused: list[str] = []
+
+    @contextmanager
+    def observing(
+        self, trial: Trial, rehearsal: Rehearsal, command: CommandRecord
+    ) -> Iterator[None]:
+        with super().observing(trial, rehearsal, command):
+            if self.old:
+                self.replacements = self.old.replacements
+                self._excusable = list(map(set, self.old.record.repeating_tasks))
+                if names := self.settings.ignored_paths.keys() - self.old.machines.keys():
+                    self._new_hosts = record.take(self.cluster, self.replacements, names=names)
+            try:
+                yield
+            finally:
+                command.changes = self._report = self._with_limits(self._report)
+
+    def after_first_run(self) -> None:
+        if self.old is None:
+            problems = self.problems()
+        else:
+            state = self.state()
+            self._after, problems = state.machines, list(state.problems)
+        screen = self._screen()
+        old = self.old.record if self.old else None
+        breakage = attribution.of_problems(problems, old, self.fresh)
+        breakage = Breakage(
+            *(self._screened(screen, own) for own in (breakage.new, breakage.known))
         )
+        self._report = replace(
+            self._compared(screen, self.old) if self.old else self._report,
+            broken=changes.grouped(attribution.by_host(breakage.new)),
+            already_broken=changes.grouped(attribution.by_host(breakage.known)),
+        )
+        if breakage.new:
+            raise self.unhealthy(breakage.new)
+
+    def excuses(self, task: TaskRecord, host: str) -> bool:
+        identities = self.evidence.identities(task, host)
+        same = next((old for old in self._excusable if old.intersection(identities)), None)
+        if same is None:
+            return False
+        self._excusable.remove(same)
+        self._excused.append(task.path or task.module)
+        return True
 
     def conclude(self) -> None:
-        if self.failure_if_new:
+        if self.failure_if_new and self.old:
             revision = self.revision.name
             raise stages.failure(
                 f"the working tree works only on top of {revision}; {self.failure_if_new}",
@@ -140,85 +122,141 @@ class Measurement:
                 "run the command without --since to see the whole run on new machines",
             )
 
-    def _tasks(self, rehearsal: Rehearsal, machine: str) -> dict[tuple[str, str], str]:
-        hosts = {host for s in rehearsal.servers if s.name == machine for host in s.hosts}
+    def report(self, verdict: str | ProvisionError) -> ChangeReport:
+        """Return the report, given the summary of a rehearsal that has passed, or its error."""
+        if isinstance(verdict, str):
+            return replace(self._report, reason=verdict)
+        screen, lines = self._screen(), verdict.message.splitlines()
+        if isinstance(verdict, Unhealthy):  # The report has a section for the rest.
+            return replace(self._report, has_passed=False, reason=lines[0])
+        if verdict.exit_code == stages.EXIT_FAILED:
+            lines += self._messages_of_failed_tasks()
+        reason = "\n".join(map(screen.line, lines))
+        return replace(self._report, has_passed=False, reason=reason)
+
+    def _messages_of_failed_tasks(self) -> Iterator[str]:
+        tasks = (task for run in self.runs for task in tasks_of(run))
+        outcomes = (o for task in tasks for o in task.outcomes if o.failed and self._knows_secrets)
+        for message in dict.fromkeys(outcome.message for outcome in outcomes):
+            yield from (f"    {line[:300]}" for line in message.splitlines()[:_MESSAGE_LINES])
+
+    def _screen(self) -> Screen:
+        records = [own for own in (self.old and self.old.record, self.fresh) if own]
+        machines = [*self._after.values(), *(m for own in records for m in own.machines.values())]
+        of_packages = Secrets(public_words=record.words_of_packages(machines))
+        secrets = reduce(or_, (own.secrets for own in records), self.secrets() | of_packages)
+        if not self.runs:
+            return Screen(secrets)
+        public = (self.settings.public_values, self.settings.public_paths)
+        return Screen(secrets, *map(settings.of_all, public))
+
+    def _screened(self, screen: Screen, problems: Sequence[Problem]) -> list[Problem]:
+        return [
+            replace(
+                problem,
+                name=screen.name(problem.name),
+                text=screen.name(problem.text),
+                log=list(map(screen.line, problem.log)) if self._knows_secrets else [],
+            )
+            for problem in problems
+        ]
+
+    def _compared(self, screen: Screen, old: Baseline) -> ChangeReport:
+        before, fresh = (
+            {**old.machines, **self._new_hosts},
+            self.fresh.machines if self.fresh else {},
+        )
+        ignored: Counter[str] = Counter()
+        caused: dict[str, Caused] = {}
+        for name in (
+            name for name in (*self.settings.ignored_paths, CLUSTER) if name in self._after
+        ):
+            sides = Sides(
+                before[name],
+                self._after[name].with_history(before[name]),
+                screen,
+                tasks=self._tasks(name),
+                ignored_paths=self.settings.ignored_paths.get(name, ()),
+                shows_content=self._knows_secrets,
+                ignored=ignored,
+            )
+            runs = [state.machines[name] for state in old.record.states if name in state.machines]
+            caused[name] = attribution.of_machine(sides, runs, fresh.get(name))
+
+        def grouped(part: str) -> list[changes.HostGroup]:
+            return changes.grouped({name: attrgetter(part)(own) for name, own in caused.items()})
+
+        changed = [name for name, own in caused.items() if own.effects or own.repeated]
+        return replace(
+            self._report,
+            is_measured=True,
+            effects=grouped("effects"),
+            repeated=grouped("repeated"),
+            left_behind=grouped("left_behind"),
+            missing=grouped("missing"),
+            has_leftovers=self.fresh is not None,
+            ignored=dict(ignored),
+            notes=[screen.without_known(note) for note in self._notes(screen, old, changed)],
+        )
+
+    def _tasks(self, machine: str) -> dict[tuple[str, str], str]:
+        hosts = self.hosts_of(machine)
         return {
             (kind, name): place
-            for (host, kind, name), place in self._evidence.tasks.items()
-            if host in hosts or machine == record.CLUSTER
+            for (host, kind, name), place in self.evidence.tasks.items()
+            if host in hosts or machine == CLUSTER
         }
 
-    def _notes(self, cluster: Cluster, quiet_hosts: Collection[str]) -> Iterator[str]:
-        if self.failure_if_new:
-            yield "the working tree fails on new machines"
+    def _notes(self, screen: Screen, old: Baseline, changed: Sequence[str]) -> Iterator[str]:
+        """Yield what the comparison of the machines leaves out."""
         if self._new_hosts:
             yield f"new in the inventory, so they start empty: {grouping.names(self._new_hosts)}"
-        removed = self.old.machines.keys() - {*self._ignored_paths, record.CLUSTER}
-        if removed:
-            names = grouping.names(sorted(removed))
+        if removed := old.machines.keys() - {*self.settings.ignored_paths, CLUSTER}:
+            names = grouping.names(sorted(removed), complete=True)
             yield f"no longer in the inventory, so they keep everything: {names}"
-        if tasks := "; ".join(dict.fromkeys(_unmeasured_tasks(self._run, quiet_hosts))):
-            yield f"these tasks say that they have changed something that is not measured: {tasks}"
-        if cluster.capabilities.shares_kernel:
-            yield from hidden_by_containers(self._run, self._evidence)
-        if not self.knows_secrets:
+        fresh = self.fresh.machines if self.fresh else {}
+        yield from map(screen.name, _unread([old.machines, self._after, fresh]))
+        hosts = [host for name in changed for host in self.hosts_of(name)]
+        if CLUSTER in changed:
+            hosts = [host for server in self.rehearsal.imitated for host in server.hosts]
+        yield from unmeasured.changed_tasks(self.runs[0], hosts)
+        if self.cluster.capabilities.shares_kernel:
+            yield from unmeasured.hidden_by_containers(self.runs[0], self.evidence)
+        if not self._knows_secrets:
             yield "no content is shown, because ansible-playbook does not say what is secret"
+        elif unused := grouping.names(self._unread_edits()):
+            yield f"the playbook has not read these edited files: {unused}"
 
+    def _unread_edits(self) -> list[str]:
+        read = {*self.played.paths, *(self.fresh.played if self.fresh else ())}
+        edited = (path for path in self.revision.edited() if not _OF_SET_UP.fullmatch(path.name))
+        return [os.path.relpath(path) for path in edited if os.path.realpath(path) not in read]
 
-def hidden_by_containers(run: PlaybookRun, evidence: Evidence) -> Iterator[str]:
-    """Yield notes on the tasks that may change only servers, which no measurement shows."""
-    if units := ", ".join(sorted(evidence.masked_units)):
-        yield (
-            "tasks name these units, which containers have masked from the start, so servers may "
-            f"get more changes: {units}"
+    def _with_limits(self, report: ChangeReport) -> ChangeReport:
+        """Add what the rehearsal itself leaves out."""
+        notes, play, name = list(report.notes), self.trial.options.play, self.revision.name
+        if self.failure_if_new and self.old:
+            notes.append("the working tree fails on new machines")
+        if tasks := "; ".join(dict.fromkeys(self._excused)):
+            notes.append(f"as in {name}, these tasks change something in each run: {tasks}")
+        for option, tags in (("--tags", play.tags), ("--skip-tags", play.skip_tags)):
+            if tags:
+                notes.append(f"{option} {','.join(tags)} leaves out tasks")
+        screen = self._screen() if self.failure_of_old else Screen(self.evidence.secrets())
+        return replace(
+            report,
+            notes=notes,
+            differences=list(map(screen.without_known, self.trial.differences)),
+            unmeasured_hosts=[host for server in self.rehearsal.absent for host in server.hosts],
+            failure_of_revision="\n".join(map(screen.line, self.failure_of_old.splitlines())),
         )
-    names = list(dict.fromkeys(task.path or task.module for task in run.skipped_by_machine))
-    if len(names) > _MOST_SKIPPED_TASKS:
-        names[_MOST_SKIPPED_TASKS:] = [f"and {len(names) - _MOST_SKIPPED_TASKS} more"]
-    if names:
-        yield (
-            "a condition on the virtualization has skipped these tasks on containers, so servers "
-            f"may get more changes: {'; '.join(names)}"
-        )
 
 
-def _unmeasured_tasks(run: PlaybookRun, quiet_hosts: Collection[str]) -> Iterator[str]:
-    """Yield the changed tasks of hosts without an effect, and those for databases or containers."""
-    for task in tasks_of(run):
-        module = task.module.rpartition(".")[2]
-        hosts = {o.delegate or o.host for o in task.outcomes if o.status is Status.CHANGED}
-        is_unmeasured = any(fnmatch.fnmatch(module, pattern) for pattern in _UNMEASURED_MODULES)
-        if hosts and (is_unmeasured or not hosts.isdisjoint(quiet_hosts)):
-            yield task.path or task.module
-
-
-def _open(store: ClusterStore) -> Cluster:
-    """Return the cluster as it is saved now. A playbook may have moved or closed its logins."""
-    return Cluster.open(store.root, store.name)
-
-
-def _with_signs(found: Mapping[str, list[Change]], signs: str) -> dict[str, list[Change]]:
-    return {name: [c for c in own if c.sign in signs] for name, own in found.items()}
-
-
-def _ignored_paths(cluster: Cluster, rehearsal: Rehearsal) -> dict[str, list[str]]:
-    """Return the project's patterns for each machine. Raises UsageError if one is no path."""
-    with source.without_excerpts():
-        return {
-            machine: [
-                pattern for host, scope in scopes.items() for pattern in _patterns(host, scope)
-            ]
-            for machine, scopes in network_exceptions.variables(cluster, rehearsal).items()
-        }
-
-
-def _patterns(host: str, scope: Mapping[str, Any]) -> list[str]:
-    value = scope.get(IGNORED_PATHS) or []
-    patterns = [str(entry) for entry in value] if isinstance(value, list) else str(value).split(",")
-    for pattern in patterns:
-        if not pattern.startswith(("/", "*")):
-            raise UsageError(
-                f"{IGNORED_PATHS} of {host} has {pattern!r}, which is no absolute path",
-                hint="list entries such as /srv/app/releases and '*.bak'",
-            )
-    return [pattern.rstrip("/") for pattern in patterns]
+def _unread(records: Sequence[Machines]) -> Iterator[str]:
+    """Yield a note for each program that has not answered."""
+    kinds: dict[tuple[str, str], dict[str, None]] = {}
+    for name, machine in (entry for machines in records for entry in machines.items()):
+        for kind, reason in machine.unread.items():
+            kinds.setdefault((name, reason), {})[f"{kind}s"] = None
+    for (name, reason), own in kinds.items():
+        yield f"cannot measure the {', '.join(own)} of {name}: {reason}"

@@ -1,34 +1,38 @@
 """Read the machines of a rehearsal, and store the result for another process."""
 
-import hashlib
 import json
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import asdict, astuple, dataclass, field, fields
 from ipaddress import ip_network
-from pathlib import Path
 from typing import Any
 
-from provision import whole_file
-from provision.access.swarm import answering_manager
-from provision.access.swarm_reader import SwarmReader
-from provision.access.view import ClusterView, NoAnswer, Node
-from provision.agent.record import files, system
+from provision.access.view import Node
+from provision.agent.record import files, system, workloads
 from provision.agent.record.files import File
-from provision.agent.record.system import Section
+from provision.agent.record.reading import Section
+from provision.agent.record.system import UNREAD
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError
-from provision.rehearsal.changes.evidence import Secrets
+from provision.rehearsal.health import Problem
+from provision.rehearsal.secrecy import Secrets, words_of
+from provision.report.changes import CLUSTER
 from provision.transport.pool import SessionPool
-from provision.verify.checks import consul_api
 
-CLUSTER = "the cluster"
-"""The name under which a record has the swarm and Consul's keys."""
+type Machines = Mapping[str, MachineRecord]
+"""The machines by name. ``CLUSTER`` has what the members of a swarm or of Consul share."""
 
 
 @dataclass(frozen=True, slots=True)
 class MachineRecord:
+    """The state of a machine.
+
+    Parameters:
+        unread: the reason for each kind of thing that is unknown, because a program has failed.
+    """
+
     files: Mapping[str, File] = field(default_factory=dict)
     sections: Mapping[str, Section] = field(default_factory=dict)
+    unread: Mapping[str, str] = field(default_factory=dict)
 
     def with_history(self, earlier: MachineRecord) -> MachineRecord:
         """Take over which unchanged files are from dpkg. A snapshot does not keep their times."""
@@ -37,36 +41,80 @@ class MachineRecord:
             for path, file in self.files.items()
             if (old := earlier.files.get(path)) and old.by_dpkg and old[:3] == file[:3]
         }
-        return MachineRecord({**self.files, **known}, self.sections)
+        return MachineRecord({**self.files, **known}, self.sections, self.unread)
+
+
+@dataclass(frozen=True, slots=True)
+class State:
+    """The machines after a run, and what is broken on them."""
+
+    machines: Machines
+    problems: Sequence[Problem] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """The machines by name, and the secrets of the run that has led to their state."""
+    """What a worker has seen.
 
-    machines: Mapping[str, MachineRecord]
+    Parameters:
+        states: one for each run.
+        repeating_tasks: the ``identities`` of each task that has changed a host in the second run.
+        paths, variables: the files outside of the project, and the environment variables, that the
+            runs may have read.
+        unrecorded: why the next run could do something else with the same of these.
+        played: the files that the playbook itself has read.
+    """
+
+    states: Sequence[State]
     secrets: Secrets = field(default_factory=Secrets)
+    repeating_tasks: Sequence[Sequence[str]] = ()
+    paths: Sequence[str] = ()
+    variables: Sequence[str] = ()
+    unrecorded: Sequence[str] = ()
+    played: Sequence[str] = ()
 
-    def write(self, path: Path) -> None:
-        machines = {name: [m.files, m.sections] for name, m in self.machines.items()}
-        texts = [file.text or "" for m in self.machines.values() for file in m.files.values()]
-        text = json.dumps(machines, ensure_ascii=False)
-        secrets = self.secrets.within("\n".join([text, *texts]))
-        content = [
-            machines,
-            sorted(secrets.values),
-            sorted(secrets.in_files),
-            sorted(secrets.files),
+    @property
+    def machines(self) -> Machines:
+        return self.states[-1].machines
+
+    def dump(self) -> str:
+        states = [
+            (
+                {name: (m.files, m.sections, m.unread) for name, m in state.machines.items()},
+                list(map(astuple, state.problems)),
+            )
+            for state in self.states
         ]
-        whole_file.write(path, json.dumps(content))
+        rest = [getattr(self, own.name) for own in fields(self)[2:]]
+        return json.dumps([states, asdict(self.secrets), *rest], default=sorted)
 
     @classmethod
-    def read(cls, path: Path) -> Record:
-        machines, values, in_files, secret_files = json.loads(path.read_bytes())
+    def load(cls, text: str | bytes) -> Record:
+        states, secrets, *rest = json.loads(text)
         return cls(
-            {name: _machine(*parts) for name, parts in machines.items()},
-            Secrets(set(values), set(in_files), set(secret_files)),
+            [_state(machines, problems) for machines, problems in states],
+            Secrets(**{name: set(values) for name, values in secrets.items()}),
+            *rest,
         )
+
+
+def _state(machines: Mapping[str, Any], problems: Sequence[Any]) -> State:
+    records = {name: MachineRecord(_files(own), *rest) for name, (own, *rest) in machines.items()}
+    return State(records, [Problem(*values) for values in problems])
+
+
+def _files(listing: Mapping[str, Any]) -> dict[str, File]:
+    return {path: File(*values) for path, values in listing.items()}
+
+
+def words_of_packages(machines: Iterable[MachineRecord]) -> set[str]:
+    """Return the words of the names and texts that packages have shipped, which are public."""
+    texts: set[str] = set()
+    for machine in machines:
+        texts.update(machine.sections.get("package", ()))
+        texts.update(path for path, file in machine.files.items() if file.package)
+        texts.update(file.text for file in machine.files.values() if file.is_original and file.text)
+    return words_of(texts)
 
 
 def take(
@@ -86,27 +134,53 @@ def take(
     machines = cluster.as_machines()
     pairs = [*replacements, *_own_values(machines)]
 
-    def read(node: Node) -> MachineRecord:
+    def read(node: Node) -> tuple[MachineRecord, Any]:
+        token = tokens.management if tokens and node.name in cluster.declaration.names else ""
         sections = view.call(node, system.read, pairs, action="record its state")
+        running = view.call(node, workloads.read, token, action="list its containers")
         listing = view.call(node, files.read, pairs, "", action="list its files")
-        return _machine(listing, _replaced(sections, pairs))
+        sections, (own, shared) = _replaced([sections, running], pairs)
+        return _machine(_files(listing), [sections, own]), shared
 
     with SessionPool() as sessions:
         view = machines.view(sessions)
+        tokens = cluster.view(sessions).consul if cluster.nodes else None
         nodes = [node for node in view.nodes if names is None or node.name in names]
         answers, failures = view.ask_each(nodes, read)
-        records = {node.name: answer for node, answer in answers.items()}
-        if cluster.nodes and names is None and not failures:
-            try:
-                records[CLUSTER] = _of_cluster(cluster.view(sessions))
-            except NoAnswer as error:
-                failures.append(error.finding)
     if failures:
         raise MachineError(
             "cannot measure the changes:" + "".join(f"\n  {failure}" for failure in failures),
             hint="run the command without --since to see whether the playbook locks its login out",
         )
+    records = {node.name: machine for node, (machine, _) in answers.items()}
+    if names is None:
+        records[CLUSTER] = of_clusters({node.name: shared for node, (_, shared) in answers.items()})
     return records
+
+
+def of_clusters(answers: Mapping[str, Mapping[str, Any]]) -> MachineRecord:
+    """Merge ``Workloads.shared`` of all machines. With several swarms, a name says which has it."""
+    parts = []
+    for program in ("swarm", "Consul"):
+        members = {name: shared[program] for name, shared in answers.items() if program in shared}
+        first_members = {identity: name for name, (identity, _) in reversed(members.items())}
+        has_several = len(first_members.keys() - {""}) > 1
+        for identity, sections in members.values():
+            suffix = f" at {first_members[identity]}" if has_several and identity else ""
+            parts += [
+                {kind: {name + suffix: own for name, own in section.items()}}
+                for kind, section in sections.items()
+            ]
+    return _machine({}, parts)
+
+
+def _machine(listing: Mapping[str, File], parts: Iterable[Mapping[str, Section]]) -> MachineRecord:
+    sections: dict[str, Section] = {}
+    for part in parts:
+        for kind, section in part.items():
+            sections.setdefault(kind, {}).update(section)
+    unread = {kind: entry["reason"] for kind, entry in sections.pop(UNREAD, {}).items()}
+    return MachineRecord(listing, sections, unread)
 
 
 def _own_values(machines: Cluster) -> list[tuple[str, str]]:
@@ -126,58 +200,8 @@ def network_values(subnet: str) -> list[tuple[str, str]]:
     ]
 
 
-def _replaced(sections: Mapping[str, Section], pairs: Sequence[tuple[str, str]]) -> Any:
+def _replaced(sections: Any, pairs: Sequence[tuple[str, str]]) -> Any:
     text = json.dumps(sections)
     for old, new in sorted(pairs, key=lambda pair: -len(pair[0])):
         text = text.replace(json.dumps(old)[1:-1], json.dumps(new)[1:-1])
     return json.loads(text)
-
-
-def _machine(listing: Mapping[str, Any], sections: Mapping[str, Section]) -> MachineRecord:
-    return MachineRecord({path: File(*fields) for path, fields in listing.items()}, sections)
-
-
-def _of_cluster(view: ClusterView) -> MachineRecord:
-    """Return the swarm's services and labels, and Consul's keys without their values."""
-    swarm = SwarmReader(view.engine(answering_manager(view), "list the swarm's services"))
-    sections = {
-        "service": {service.name: _service(service.spec) for service in swarm.services()},
-        "label": {
-            f"{key} of {node.host_name}": {"value": value}
-            for node in swarm.nodes()
-            for key, value in node.labels.items()
-        },
-    }
-    if view.servers:
-        action, path = "list Consul's keys", "/v1/kv/?recurse"
-        body = consul_api.text(view, view.servers[0], path, action=action, any_status=True)
-        if body and not body.startswith("["):
-            raise NoAnswer.for_action(action, view.servers[0], body[:200])
-        sections["Consul key"] = {
-            entry["Key"]: {"hash": _digest(entry["Value"])}
-            for entry in json.loads(body or "[]")
-            if not entry["Key"].startswith("provision/")
-        }
-    return MachineRecord(sections=sections)
-
-
-def _service(spec: Mapping[str, Any]) -> dict[str, str]:
-    template = spec.get("TaskTemplate", {})
-    container = dict(template.get("ContainerSpec", {}))
-    ports = spec.get("EndpointSpec", {}).get("Ports", ())
-    labels = spec.get("Labels", {})
-    return {
-        "image": container.pop("Image", "").partition("@")[0],
-        "replicas": str(spec.get("Mode", {}).get("Replicated", {}).get("Replicas", "global")),
-        "ports": ", ".join(f"{p.get('PublishedPort', '')}:{p.get('TargetPort')}" for p in ports),
-        "labels": ", ".join(
-            f"{key}={value}"
-            for key, value in sorted(labels.items())
-            if not key.startswith(("com.docker.", "provision"))
-        ),
-        "hash": _digest({**template, "ContainerSpec": container}),
-    }
-
-
-def _digest(value: Any) -> str:
-    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:24]

@@ -332,7 +332,8 @@ class TaskExecutor:
             host = self.preparation.delegate.name if self.preparation.delegate else self.host
             censor = self._censor
             secrecy = (censor.no_log, censor.secrets, censor.has_read_secret())
-            witness(Turn(host, task, context.args, result, *secrecy))
+            is_local = bool(context.opened) and context.connection.target.connection == "local"
+            witness(Turn(host, task, context.args, result, *secrecy, is_local))
         self._collect_variables(result, context)
         if context.check:
             check_mode.note_pending(context, result)

@@ -9,6 +9,7 @@ lazy import logging
 
 from jinja2 import pass_context
 
+from provision import outside
 from provision.errors import TemplateError, did_you_mean
 from provision.templating.lookups.base import Lookup, Request
 from provision.templating.lookups.external import EXTERNAL
@@ -92,6 +93,7 @@ def look_up(
     if scope is None:
         raise TemplateError(f"the lookup '{name}' is called without variables")
     request = Request(short_name, list(terms), lookup_options, scope, errors == "strict")
+    results = []
     try:
         results = list(function(request))
     except (TemplateError, OSError, ValueError, TypeError, LookupError) as error:
@@ -107,6 +109,8 @@ def look_up(
         if isinstance(error, TemplateError):
             raise
         raise TemplateError(f"The lookup plugin '{name}' failed: {error}") from None
+    finally:
+        outside.note(short_name, request.terms, results)
     if current.reads is not None:
         current.reads.lookups.append(results)
     return results

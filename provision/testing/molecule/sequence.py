@@ -15,6 +15,7 @@ from xml.etree import ElementTree as ET
 from provision import grouping, processes
 from provision.commands.play_request import PlayRequest
 from provision.errors import ProvisionError
+from provision.galaxy import requirements
 from provision.galaxy.checkout import ansible_program
 from provision.installed_ansible import installed_ansible
 from provision.invocation.ansible_cfg import read_settings
@@ -59,6 +60,12 @@ def run(scenario: Scenario, own: Mapping[tuple[str, ...], PlayRequest], trial: s
         installed = scenario.checkout.install(scenario.requirements, configured)
         paths = scenario.checkout.search_paths(scenario.scratch, installed, configured)
         environment = environment.adding(paths)
+        with environment.exported():
+            found = read_settings(environment.complete, warn=False)
+        collections = found.get("collections_path", ())
+        requirements.require_versions(
+            scenario.requirements, scenario.folder, found.roles_path, collections
+        )
         for_verifier = environment.adding(scenario.verifier_variables)
         steps = _Steps(trial, scenario, own, environment, for_verifier, record)
         steps.check()
@@ -162,10 +169,12 @@ class _Steps:
             self._run_testinfra(trial, step.files, (trial.reports / report).absolute())
         elif step.name == "idempotence":
             if trial.runs_twice:
-                self.changes += stages.play_again(trial, PlaybookRun(self.record), report)
+                self.changes += stages.play_again(trial, run := PlaybookRun(self.record), report)
+                stages.wait_for_sshd(trial, run)
         else:
             nodes = self.nodes if step.name == "converge" else None
             stages.play(trial, run := PlaybookRun(self.record), nodes or None, report)
+            stages.wait_for_sshd(trial, run)
             if step.name == "verify" and not is_empty(step.files[0]):
                 self.checks.add_playbook(trial.title, run)
             if step.name == "converge" and not any(task.outcomes for task in tasks_of(run)):

@@ -7,10 +7,11 @@ from types import SimpleNamespace
 from provision.agent.record.files import File
 from provision.inventory import Vault, load_inventory
 from provision.playbook import load_playbook
-from provision.rehearsal.changes.evidence import MASKED_ON_CONTAINERS, Evidence
 from provision.rehearsal.changes.file_changes import Sides, compare
-from provision.rehearsal.changes.measurement import hidden_by_containers
-from provision.rehearsal.changes.record import MachineRecord, Record
+from provision.rehearsal.changes.record import MachineRecord, Record, State
+from provision.rehearsal.changes.unmeasured import hidden_by_containers
+from provision.rehearsal.evidence import MASKED_ON_CONTAINERS, Evidence
+from provision.rehearsal.secrecy import Screen, Secrets, words_of
 from provision.runner.catalog import catalog
 from provision.runner.events import Turn
 from provision.runner.options import RunOptions
@@ -48,14 +49,15 @@ def test_the_values_of_no_log_are_secret_and_each_file_has_its_task(tmp_path, mo
     assert evidence.tasks["a", "file", f"{tmp_path}/public"] == "site.yml:5"
     secrets = evidence.secrets()
     assert f"{tmp_path}/hidden" in secrets.in_files - secrets.values
-    assert secrets.masked("a quiet-secret, a quiet answer") == "a ********, a ********"
-    assert secrets.masked_line("public") == "public"
-    assert "quiet answer" not in secrets.within("a quiet-secret").values
+    screen = Screen(secrets)
+    assert screen.without_known("a quiet-secret, a quiet answer") == "a ********, a ********"
+    assert screen.line("public", None) == "public"
+    assert f"{tmp_path}/public" in secrets.rendered and "public" in secrets.passed_words
 
 
 def test_the_values_of_vaults_are_secret(monkeypatch):
     monkeypatch.setattr("provision.inventory.vault.Vault.plaintexts", {b"token: open-sesame"})
-    assert Evidence().secrets().masked("key = open-sesame") == "key = ********"
+    assert Screen(Evidence().secrets()).without_known("key = open-sesame") == "key = ********"
 
 
 ENCODING = """\
@@ -63,16 +65,16 @@ ENCODING = """\
   gather_facts: false
   vars_files: [vault.yml]
   tasks:
-    - copy: {content: "{{ token | hash }}", dest: FOLDER/hashed}
+    - copy: {content: "sum {{ token | hash }}\\nport {{ port }}\\nworkers 8", dest: FOLDER/hashed}
     - shell: echo {{ token }} | base64 > FOLDER/encoded
     - shell: cd FOLDER && echo {{ token | hash }} > relative
     - copy: {content: public, dest: FOLDER/public}
 """
 
 
-def test_no_line_of_a_task_that_has_read_a_vault_is_shown(tmp_path):
+def test_a_task_that_has_read_a_vault_shows_only_what_is_in_the_repository(tmp_path):
     vault = Vault({"default": "open"})
-    (tmp_path / "vault.yml").write_text(vault.encrypt("token: open-sesame"))
+    (tmp_path / "vault.yml").write_text(vault.encrypt("token: open-sesame\nport: 80"))
     (tmp_path / "site.yml").write_text(ENCODING.replace("FOLDER", str(tmp_path)))
     recorder, evidence = PlaybookRun(), Evidence()
     recorder.witness = evidence
@@ -82,13 +84,13 @@ def test_no_line_of_a_task_that_has_read_a_vault_is_shown(tmp_path):
 
     paths = [tmp_path / name for name in ("hashed", "encoded", "relative", "public")]
     files = {str(p): File("-rw-r--r--", "root:root", p.name, text=p.read_text()) for p in paths}
-    Record({"a": MachineRecord(files)}, evidence.secrets()).write(tmp_path / "record.json")
-    record = Record.read(tmp_path / "record.json")
-    changes = compare(Sides(MachineRecord(), record.machines["a"], secrets=record.secrets))
+    secrets = evidence.secrets() | Secrets(public_words=words_of([ENCODING, str(tmp_path), "80"]))
+    record = Record.load(Record([State({"a": MachineRecord(files)})], secrets).dump())
+    changes = compare(Sides(MachineRecord(), record.machines["a"], Screen(record.secrets)))
     lines = {Path(change.name).name: change.lines for change in changes}
     assert lines == {
-        "hashed": (),
-        "encoded": (),
+        "hashed": ("+ ********", "+ port ********", "+ workers 8"),
+        "encoded": ("+ ********",),
         "relative": ("+ ********",),
         "public": ("+ public",),
     }
@@ -130,3 +132,22 @@ def test_the_masked_units_are_those_of_the_image():
     masked = set(re.findall(r"[\w-]+\.(?:service|socket|timer)", units))
     # A rehearsal unmasks this one.
     assert masked - {"systemd-modules-load.service"} == MASKED_ON_CONTAINERS
+
+
+def turn(module, arguments, result=None):
+    return Turn("a", SimpleNamespace(action=module, at=None), arguments, result or {}, False, ())
+
+
+def test_the_last_task_for_a_unit_decides_whether_it_is_meant_to_run():
+    evidence = Evidence()
+    for name, state in (("a", "stopped"), ("b", "stopped"), ("b", "started"), ("a", None)):
+        evidence(turn("service", {"name": name, "state": state}))
+    assert evidence.stopped_units == {("a", "a.service")}
+
+
+def test_facts_are_public_except_for_those_that_others_provide():
+    evidence = Evidence()
+    facts = {"ansible_distribution_release": "bookworm", "ansible_env": {"A": "hunter"}}
+    evidence(turn("setup", {}, {"ansible_facts": facts | {"ansible_local": {"a": "sesame"}}}))
+    evidence(turn("set_fact", {}, {"ansible_facts": {"a": "swordfish"}}))
+    assert evidence.secrets().public_words == {"bookworm"}

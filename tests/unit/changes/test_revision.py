@@ -1,5 +1,6 @@
 """A revision is unpacked beside the checkout, which stays as it is."""
 
+import os
 import signal
 import subprocess
 from pathlib import Path
@@ -7,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
-from provision.rehearsal import since
-from provision.rehearsal.changes.revision import Revision
+from provision.commands import worker
+from provision.rehearsal.changes.revision import Revision, files_of
 
 
 def git(*arguments):
@@ -57,6 +58,121 @@ def test_a_revision_without_substitutes_gets_those_of_the_checkout(tmp_path, nam
         assert (tree / name).read_text() == text
 
 
+def write(files):
+    for name, text in files.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text)
+
+
+def commit():
+    git("add", ".")
+    git("commit", "--quiet", "--message=next")
+
+
+@pytest.mark.parametrize("is_detached", [False, True])
+def test_git_answers_in_the_revision_and_cannot_change_the_checkout(
+    tmp_path, monkeypatch, is_detached
+):
+    git("tag", "v1")
+    git("remote", "add", "origin", "https://git.test/shop")
+    commit()
+    git("checkout", "--quiet", *["--detach"] * is_detached)
+    tree, before = tmp_path / "unpacked/shop", git("show-ref", "--head")
+    with monkeypatch.context() as in_hook:
+        in_hook.setenv("GIT_DIR", str(Path(".git").absolute()))
+        Revision.find("HEAD^").unpack(tree)
+        assert "GIT_DIR" not in Revision.find("HEAD^").environment(tree)
+    assert git("-C", tree, "rev-parse", "HEAD") == git("rev-parse", "HEAD^")
+    assert git("-C", tree, "describe", "--tags", "--dirty") == "v1\n"
+    for question in (("branch", "--show-current"), ("remote", "get-url", "origin")):
+        assert git("-C", tree, *question) == git(*question)
+    assert git("show-ref", "--head") == before
+
+
+def test_paths_in_the_environment_lead_into_the_revision(tmp_path, monkeypatch):
+    root, tree = Path.cwd(), tmp_path / "unpacked/shop"
+    (tmp_path / "link").symlink_to(root)
+    variables = {
+        "ROLES": (f"/usr/roles:{root}/roles/:{root}ping", f"/usr/roles:{tree}/roles/:{root}ping"),
+        "LINKED": (f"{tmp_path}/link/ansible.cfg", f"{tree}/ansible.cfg"),
+        "VIRTUAL_ENV": (f"{root}/.venv/bin",) * 2,
+        "XDG_STATE_HOME": (f"{root}/state",) * 2,
+        "URL": ("https://a.test//b",) * 2,
+    }
+    for name, (value, _) in variables.items():
+        monkeypatch.setenv(name, value)
+    environment = Revision.find("HEAD").environment(tree)
+    assert {name: environment[name] for name in variables} == {
+        name: value for name, (_, value) in variables.items()
+    }
+
+
+@pytest.mark.parametrize("ignored", ["installed", "installed/*"])
+def test_the_revision_shares_only_the_installed_versions_that_it_requires(tmp_path, ignored):
+    pins = (
+        "{roles: [{name: a.b, version: V}, {name: same}], collections: [{name: c.d, version: V}]}"
+    )
+    write(
+        {".gitignore": ignored, "requirements.yml": pins.replace("V", "v1"), "installed/.keep": ""}
+    )
+    git("add", "--force", "installed/.keep" if "*" in ignored else ".gitignore")
+    commit()
+    records = ["a.b/meta/.galaxy_install_info", "same/meta/.galaxy_install_info"]
+    records += [f"ansible_collections/c/{name}/MANIFEST.json" for name in "de"]
+    write({f"installed/{name}": "" for name in records})
+    tree = tmp_path / "unpacked/shop"
+    for version, shared in (("v1", [True] * 4), ("v2", [False, True, False, True])):
+        write({"requirements.yml": pins.replace("V", version)})
+        Revision.find("HEAD").unpack(tree)
+        assert [(tree / "installed" / name).exists() for name in records] == shared
+
+
+def test_a_named_file_is_shared_only_if_the_revision_lacks_it(tmp_path):
+    tree = tmp_path / "unpacked/shop"
+    Revision.find("HEAD").unpack(
+        tree, [Path(name).absolute() for name in ("untracked", "site.yml", "/")]
+    )
+    assert [(tree / name).read_text() for name in ("untracked", "site.yml")] == ["new", "old"]
+
+
+def test_a_submodule_has_the_commit_of_the_revision_even_after_its_removal(tmp_path):
+    git("clone", "--quiet", ".", tmp_path / "role")
+    git(
+        "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", tmp_path / "role", "role"
+    )
+    commit()
+    write({"role/site.yml": "edited"})
+    tree = tmp_path / "unpacked/shop"
+    assert Revision.find("HEAD").edited() == [Path("role/site.yml").absolute()]
+    assert Path("role/site.yml").absolute() in files_of(Path.cwd())
+    for _ in range(2):
+        Revision.find("HEAD").unpack(tree)
+        assert (tree / "role/site.yml").read_text() == "old"
+        git("rm", "--quiet", "--force", "--ignore-unmatch", "role")
+
+
+def test_unedited_files_keep_their_times_and_are_not_listed_as_edits(tmp_path):
+    for name in (".gitignore", "site.yml"):
+        os.utime(name, (1000, 1000))
+    write({"reports/changes.md": ""})
+    tree = tmp_path / "unpacked/shop"
+    Revision.find("HEAD").unpack(tree)
+    assert [(tree / name).stat().st_mtime == 1000 for name in (".gitignore", "site.yml")] == [
+        True,
+        False,
+    ]
+    assert [path.name for path in Revision.find("HEAD").edited()] == ["site.yml", "untracked"]
+
+
+def test_ignored_and_decrypted_files_are_no_part_of_the_repository():
+    write({".gitattributes": "untracked filter=git-crypt"})
+    assert {path.name for path in files_of(Path.cwd())} == {
+        ".gitattributes",
+        ".gitignore",
+        "site.yml",
+    }
+
+
 def test_the_fingerprint_follows_ignored_files_but_not_edits():
     first = Revision.find("HEAD").fingerprint([])
     Path("site.yml").write_text("newer")
@@ -85,8 +201,18 @@ def test_sigterm_during_a_build_ends_like_ctrl_c(monkeypatch):
         assert signal.getsignal(signal.SIGTERM) != signal.SIG_DFL
         signal.raise_signal(signal.SIGTERM)
 
-    monkeypatch.setattr(since.worker, "call", build)
+    monkeypatch.setattr(worker, "call", build)
     Path("site.yml").write_text("- hosts: all")
     Path("hosts").write_text("web")
     assert run(["rehearse", "site.yml", "-i", "hosts", "--since", "HEAD"]) == 99
     assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
+
+
+def test_a_working_tree_that_is_not_valid_still_gets_a_report(monkeypatch):
+    output = "error: site.yml is not valid\n  token r2d2c3poX"
+    monkeypatch.setattr(worker, "call", lambda *_, **__: worker.Finished(None, 4, output))
+    write({"site.yml": "- hosts: all", "hosts": "web"})
+    assert run(["rehearse", "site.yml", "-i", "hosts", "--since", "HEAD"]) == 4
+    report = Path("reports/changes.md").read_text()
+    assert report.startswith("## Failed: the changes since HEAD are not measured")
+    assert "site.yml is not valid" in report and "r2d2" not in report

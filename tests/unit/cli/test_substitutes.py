@@ -1,14 +1,17 @@
 """Substitutes replace everything that is encrypted in a rehearsal, and nowhere else."""
 
 import textwrap
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.errors import ProvisionError
+from provision.errors import ProvisionError, UsageError
 from provision.inventory import Vault, substitutes
 from provision.inventory.substitutes import FILE
+from provision.located import parse_yaml
+from provision.templating import Templar
 from tests.simulator.fixtures import tools, unformed
 
 __all__ = ["tools", "unformed"]
@@ -204,3 +207,27 @@ def test_the_last_lines_tell_files_with_substitutes_from_those_without(project):
         f"substitutes from {FILE} replace the secrets in a.yml",
         f"{FILE} has no substitutes for the variables in b.yml",
     ]
+
+
+@pytest.mark.parametrize(
+    ("entries", "error"),
+    [
+        ("b.yml: {a: x}", "no substitutes for the variables in a.yml"),
+        ("a.yml:", "no substitutes for the variables in a.yml"),
+        ("a.yml: {}", "has run without vault_token, which may be in a.yml"),
+        ("other: x", "has run without vault_token"),
+        ("{a.yml: {}, not encrypted: [vault_token]}", None),
+        ("{a.yml: {}, host_vars/b.yml: {vault_token: x}}", None),
+    ],
+)
+def test_a_default_does_not_hide_a_missing_substitute(project, entries, error):
+    write(FILE, entries)
+    vault = substitutes.find("hosts.ini")
+    vault.substitute_variables(Path("a.yml"))
+    templar = Templar(vault=vault)
+    template = parse_yaml(
+        "a{{ vault_token | default('') }}{{ b | default('') }}", "a", trusted=True
+    )
+    assert templar.render(template, templar.scope({})) == "a"
+    with pytest.raises(UsageError, match=error) if error else nullcontext():
+        vault.require_complete()

@@ -4,12 +4,15 @@ import os
 import re
 import threading
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import replace
 from typing import Any
 
+from provision.errors import Location
+from provision.rehearsal.secrecy import Secrets, words_of
+from provision.report.record import TaskRecord
 from provision.runner import private_values
 from provision.runner.events import Turn
-from provision.runner.masking import HIDDEN, all_text
+from provision.runner.masking import all_text
 from provision.runner.private_values import MIN_LENGTH, spellings
 
 MASKED_ON_CONTAINERS = frozenset(
@@ -34,48 +37,10 @@ _KINDS = {
 }
 _DESCRIPTIONS = ("changed", "failed", "gid", "group", "mode", "owner", "rc", "size", "state", "uid")
 """These keys of arguments and results have no secrets, and their values occur in many files."""
+_RENDERING = ("assemble", "copy", "get_url", "synchronize", "template", "unarchive")
+_PRIVATE_FACTS = re.compile(r"(ansible_)?(env|facter.*|local|ohai.*)")
 _WORD = re.compile(r"[^\s'\"=:,;()<>|&]{6,}")
 _PATH = re.compile(r"/[^\s\0'\"=:,;()<>|&]+")
-
-
-@dataclass(slots=True)
-class Secrets:
-    """What a report must not show.
-
-    Parameters:
-        values: must not appear anywhere.
-        in_files: must not appear in the lines of files. A file whose path is in one shows no lines.
-        files: the paths of files that tasks with a secret have named. They show no lines.
-    """
-
-    values: set[str] = field(default_factory=set)
-    in_files: set[str] = field(default_factory=set)
-    files: set[str] = field(default_factory=set)
-
-    def __or__(self, other: Secrets) -> Secrets:
-        return Secrets(
-            self.values | other.values, self.in_files | other.in_files, self.files | other.files
-        )
-
-    def within(self, text: str) -> Secrets:
-        """Return only the secrets that a text has, so that no others are stored with it."""
-        lower_text = text.lower()
-
-        def occurring(secrets: set[str]) -> set[str]:
-            return {secret for secret in secrets if secret.lower() in lower_text}
-
-        return Secrets(occurring(self.values), occurring(self.in_files), self.files)
-
-    def masked(self, text: str) -> str:
-        """Return a text without the values, also if a filter has changed their case."""
-        for value in sorted(self.values, key=len, reverse=True):
-            if value.lower() in text.lower():
-                text = re.sub(re.escape(value), HIDDEN, text, flags=re.IGNORECASE)
-        return text
-
-    def masked_line(self, line: str) -> str:
-        has_secret = any(secret.lower() in line.lower() for secret in self.in_files)
-        return HIDDEN if has_secret else self.masked(line)
 
 
 class Evidence:
@@ -84,30 +49,61 @@ class Evidence:
     Attributes:
         tasks: the place of the last task that has changed something, by host, kind and name.
         masked_units: those of ``MASKED_ON_CONTAINERS`` that a task has named.
+        stopped_units: the hosts and names of the units that the last task for them has stopped.
     """
 
     def __init__(self) -> None:
         self.tasks: dict[tuple[str, str, str], str] = {}
         self.masked_units: set[str] = set()
+        self.stopped_units: set[tuple[str, str]] = set()
         self._secrets = Secrets()
+        self._parameters: set[str] = set()
         self._lock = threading.Lock()
 
     def __call__(self, turn: Turn) -> None:
         with self._lock:
             self._secrets.values.update(_spelled(turn.secrets))
+            self._parameters.update(turn.secrets)
             if turn.no_log:
                 self._add_hidden(turn)
             if turn.has_read_secret:
                 self._add_derived(turn)
-            units = {name for kind, name in _subjects(turn) if kind == "unit"}
-            self.masked_units |= units & MASKED_ON_CONTAINERS
+            self._add_words(turn)
+            self._add_units(turn)
             if turn.result.get("changed") and turn.task.at:
                 place = f"{os.path.relpath(turn.task.at.file)}:{turn.task.at.line}"
                 self.tasks |= {(turn.host, kind, name): place for kind, name in _subjects(turn)}
 
     def secrets(self) -> Secrets:
         known = private_values.known()
-        return self._secrets | Secrets({*known.texts, *known.passwords})
+        secrets = self._secrets | Secrets({*known.texts, *known.passwords})
+        wholes = [*private_values.whole_values(), *self._parameters]
+        return replace(secrets, secret_words=words_of(wholes))
+
+    def identities(self, task: TaskRecord, host: str) -> list[str]:
+        """Return texts for a task on a host, of which one stays if it is moved or rewritten."""
+        at = Location.parse(task.location)
+        place = f"{os.path.relpath(at.file)}:{at.line}" if at else ""
+        subjects = [key for key, own in self.tasks.items() if own == place and key[0] == host]
+        return [f"{host} {task.module} {task.path}", *map(" ".join, subjects)]
+
+    def _add_words(self, turn: Turn) -> None:
+        module = turn.task.action.rpartition(".")[2]
+        self._secrets.passed_words |= words_of(_texts(turn.arguments))
+        if module in _RENDERING:
+            self._secrets.rendered.update(name for kind, name in _subjects(turn) if kind == "file")
+        if module in ("gather_facts", "setup"):
+            facts = turn.result.get("ansible_facts", {}).items()
+            public = [value for name, value in facts if not _PRIVATE_FACTS.fullmatch(name)]
+            self._secrets.public_words |= words_of(_texts(public))
+
+    def _add_units(self, turn: Turn) -> None:
+        units = {name for kind, name in _subjects(turn) if kind == "unit"}
+        self.masked_units |= units & MASKED_ON_CONTAINERS
+        if turn.arguments.get("state") == "stopped":
+            self.stopped_units |= {(turn.host, name) for name in units}
+        elif turn.arguments.get("state"):
+            self.stopped_units -= {(turn.host, name) for name in units}
 
     def _add_derived(self, turn: Turn) -> None:
         """Hide what a task may have made of a secret, such as its hash or its encoding."""

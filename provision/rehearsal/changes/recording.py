@@ -1,0 +1,146 @@
+"""Build machines in a worker, and record them after each run."""
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+from provision import outside
+from provision.inventory.rehearsal import Rehearsal
+from provision.outside import Question
+from provision.rehearsal import settings
+from provision.rehearsal.changes import inputs, record
+from provision.rehearsal.changes.inputs import Inputs
+from provision.rehearsal.changes.record import Record, State
+from provision.rehearsal.changes.revision import files_of
+from provision.rehearsal.observer import Observer
+from provision.rehearsal.secrecy import Screen, Secrets, names_secret, words_of
+from provision.report.record import CommandRecord, TaskRecord
+from provision.runner import private_values
+from provision.runner.events import Subscriber, Turn
+from provision.testing.stages import Trial
+from provision.testing.verdict import PlaybookRun
+
+_VARIABLE = re.compile(r"\b[A-Z][A-Z0-9_]+\b")
+
+
+class Witness(Observer):
+    """An observer that also learns what the runs read, and which of their values are public.
+
+    Parameters:
+        checkout: the top of the project's repository.
+        replacements: let a file that has the path of its template look as if the user's checkout
+            had written it.
+
+    Attributes:
+        inputs, played: what the whole rehearsal has read, and what only the playbook has.
+    """
+
+    def __init__(self, checkout: Path, replacements: Sequence[tuple[str, str]] = ()) -> None:
+        super().__init__()
+        self.checkout, self.replacements, self.inputs = checkout, replacements, Inputs()
+        self.played, self._during_run = Inputs(), ExitStack()
+        files = files_of(checkout)
+        names = (str(file.relative_to(checkout)) for file in files)
+        self._own = Secrets(public_words=words_of([str(checkout), *names, *inputs.texts(files)]))
+
+    @contextmanager
+    def observing(
+        self, trial: Trial, rehearsal: Rehearsal, record: CommandRecord
+    ) -> Iterator[None]:
+        def hide(question: Question) -> None:
+            for value in outside_values(question, screen, public_values):
+                private_values.add_answer(value)
+
+        with super().observing(trial, rehearsal, record):
+            names = (name for server in rehearsal.servers for name in (server.name, *server.hosts))
+            self._own.public_words |= words_of(names)
+            public_values = settings.of_all(self.settings.public_values)
+            screen = Screen(self._own)
+            with outside.watched(hide), self._during_run:
+                yield
+
+    def new_run(self, record: CommandRecord) -> PlaybookRun:
+        def witness(turn: Turn) -> None:
+            self.evidence(turn)
+            self.inputs.add_turn(turn)
+
+        run = super().new_run(record)
+        run.witness = witness
+        self._during_run.enter_context(self.played.recording())
+        return run
+
+    def state(self) -> State:
+        self._during_run.close()
+        problems = self.problems()  # This waits until the machines are at rest.
+        return State(record.take(self.cluster, self.replacements), problems)
+
+    def secrets(self) -> Secrets:
+        required = inputs.texts(inputs.of_requirements(self.inputs.paths))
+        return self._own | Secrets(public_words=words_of(required)) | self.evidence.secrets()
+
+
+def outside_values(question: Question, screen: Screen, public_values: set[str]) -> Iterator[str]:
+    """Yield the answers of a lookup that do not come from the repository, apart from paths."""
+    if not inputs.is_external(question):
+        return
+    is_secret = names_secret(f"{question.source} {question.terms}")
+    for value in question.answers:
+        if not isinstance(value, str) or not value or value in public_values:
+            continue
+        if (is_secret or not screen.covers(value)) and not Path(value).exists():
+            yield value
+
+
+class Recording(Witness):
+    """Records the machines, and shows the run's progress.
+
+    Parameters:
+        is_revision: the machines are only a starting point, so nothing has to work on them.
+    """
+
+    def __init__(
+        self,
+        checkout: Path,
+        replacements: Sequence[tuple[str, str]],
+        progress: Subscriber,
+        *,
+        is_revision: bool,
+    ) -> None:
+        super().__init__(checkout, replacements)
+        self._progress, self._is_revision = progress, is_revision
+        self._states: list[State] = []
+        self._repeating_tasks: list[list[str]] = []
+
+    def adjusted(self, trial: Trial) -> Trial:
+        return replace(trial, needs_nodes=False, runs_checks=False) if self._is_revision else trial
+
+    def new_run(self, record: CommandRecord) -> PlaybookRun:
+        run = super().new_run(record)
+        run.follower = self._progress
+        return run
+
+    def after_first_run(self) -> None:
+        self._states.append(self.state())
+
+    after_second_run = after_first_run
+
+    def excuses(self, task: TaskRecord, host: str) -> bool:
+        self._repeating_tasks.append(self.evidence.identities(task, host))
+        return True
+
+    def result(self) -> Record:
+        paths = self.inputs.paths
+        own = {path for path in paths if Path(path).is_relative_to(self.checkout.resolve())}
+        # ansible.cfg and the project's filters read the environment without a lookup.
+        named = {name for text in inputs.texts(own) for name in _VARIABLE.findall(text)}
+        return Record(
+            self._states,
+            self.secrets(),
+            self._repeating_tasks,
+            paths=sorted(paths - own),
+            variables=sorted(named | self.inputs.variables),
+            unrecorded=self.inputs.reasons(),
+            played=sorted(self.played.paths),
+        )
