@@ -89,7 +89,7 @@ durations: $(VENV)/.installed # Write the durations that this machine has measur
 	@$(SUITES) durations
 
 mutants: test-prerequisites # Plant SAMPLE=100 random mistakes in the safeguards, and list those that no test notices
-	$(PYTHON) -m tests.mutation --sample $(SAMPLE) $(if $(SEED),--seed $(SEED))
+	$(PYTHON) -m tests.mutation --sample $(SAMPLE) $(if $(SEED),--seed $(SEED)) $(if $(ONLY),--only $(ONLY)) $(if $(TESTS),--tests $(TESTS))
 
 test-data: node-image # Run the slow tests that protect data; CI runs them after `make test-rest`
 	$(PYTEST_ON_NODES) -m long $(addprefix tests/integration/,$(DATA_TESTS)) tests/edits

@@ -39,7 +39,7 @@ def main():
         size = min(options.sample, len(population))
         sample = random.Random(options.seed).sample(population, size)
         print(f"seed {options.seed}: {size} of {len(population)} mutants", flush=True)
-        coverage = _measure()
+        coverage = _measure(options.tests)
         if failing := sum(not reach.has_passed for reach in coverage):
             print(f"{failing} of {len(coverage)} tests fail in the sandbox, and are left out")
         reaching = {mutant: _likeliest_first(mutant, coverage) for mutant in sample}
@@ -51,6 +51,9 @@ def _options():
     parser.add_argument("--sample", type=_positive, default=100, help="the number of mutants")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
     parser.add_argument("--only", nargs="+", default=[""], metavar="PATH", help="files or folders")
+    parser.add_argument(
+        "--tests", nargs="+", default=TESTS, metavar="PATH", help="measure no others"
+    )
     parser.add_argument(
         "--seconds", type=_positive, help="give up on a mutant after tests of this CPU time"
     )
@@ -98,12 +101,12 @@ def _coverage():
     return list(current.values())
 
 
-def _measure():
+def _measure(tests):
     """Run the tests that have no valid record, and return the records of all tests."""
     coverage = [reach for reach in _coverage() if reach.has_passed]  # A failure may not repeat.
     counts = Counter(reach.file for reach in coverage)
     complete = {reach.file for reach in coverage if counts[reach.file] >= reach.tests_in_file}
-    if missing := [file for file in files(TESTS, "test_*.py") if file not in complete]:
+    if missing := [file for file in files(tests, "test_*.py") if file not in complete]:
         print(f"measuring what the tests in {len(missing)} files reach", flush=True)
         _run_workers(missing, {"measured": [reach.test for reach in coverage]})
         return _coverage()

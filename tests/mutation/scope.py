@@ -33,7 +33,8 @@ SECRETS = (
     "provision/runner/task/consul_token.py",
     "provision/runner/masking.py",
     "provision/runner/secret_reads.py",
-    "provision/rehearsal/changes/evidence.py",
+    "provision/rehearsal/evidence.py",
+    "provision/rehearsal/secrecy.py",
 )
 REHEARSALS = (
     "playbooks/rehearsal/files/simulation/modules.py",
@@ -58,7 +59,8 @@ REHEARSALS = (
     "provision/runner/files/fetched.py",
     "provision/templating/lookups/passwords.py",
 )
-SOURCES = DATA + SECRETS + REHEARSALS
+REPORTS = ("provision/rehearsal/changes",)
+SOURCES = DATA + SECRETS + REHEARSALS + REPORTS
 
 # The tests without nodes that are about this code. Those with the marker `long` are left out.
 TESTS = (

@@ -5,7 +5,10 @@
 
 import json
 import os
+import re
+import signal
 import subprocess
+import sys
 
 import pytest
 
@@ -15,10 +18,13 @@ from provision.machines.docker.engine import Engine
 from provision.rehearsal.changes import cache
 from tests.integration.cluster.rehearsal import random_changes
 from tests.integration.command_line import provision
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.cluster, pytest.mark.timeout(900)]
 
 WEB = "web1 ansible_host=198.51.100.11 ansible_user=deploy\n"
+SLOW = {"shell": "sleep 6; touch /etc/slow", "args": {"creates": "/etc/slow"}}
+"""Only machines that take some time are cached."""
 SCALE = max(1, int(os.environ.get("DIFFERENTIAL_SCALE", "1")))
 
 
@@ -55,6 +61,10 @@ class Repository:
         result = provision(*arguments, folder=self.folder, env=self.environment, expect=expect)
         return result.stdout + result.stderr
 
+    @property
+    def comment(self):
+        return (self.folder / "reports/changes.md").read_text()
+
     def changes(self, part="effects"):
         report = json.loads((self.folder / "reports/changes.json").read_text())
         return {
@@ -89,14 +99,13 @@ def test_each_random_change_is_reported_and_nothing_else(repository, seed):
 
 
 def test_a_second_call_restores_the_revision_and_follows_the_inventory(repository):
-    slow = {"shell": "sleep 6; touch /etc/slow", "args": {"creates": "/etc/slow"}}
-    repository.tasks(slow, copy("/etc/path", "{{ playbook_dir }}"), copy("/etc/old", "old"))
+    repository.tasks(SLOW, copy("/etc/path", "{{ playbook_dir }}"), copy("/etc/old", "old"))
     repository.commit()
     index = (repository.folder / ".git/index").read_bytes()
     assert "no changes since HEAD" in repository.rehearse("--exit-on-change")
 
     repository.write({"hosts": WEB + "web2 ansible_host=198.51.100.12 ansible_user=deploy"})
-    repository.tasks(slow, copy("/etc/path", "{{ playbook_dir }}"), copy("/etc/new", "new"))
+    repository.tasks(SLOW, copy("/etc/path", "{{ playbook_dir }}"), copy("/etc/new", "new"))
     repository.environment["ANSIBLE_SSH_CONTROL_PATH_DIR"] = str(repository.folder.parent)
     output = repository.rehearse("--exit-on-change", expect=3)
     assert "Restoring the machines" in output and "Building the machines" not in output
@@ -147,16 +156,22 @@ def test_no_format_has_a_secret_of_either_revision(repository, tmp_path):
             {"command": f"echo {word} registered secret", "register": "answer", "no_log": True},
             copy("/etc/answer.conf", "{{ answer.stdout }}"),
             copy("/root/private.conf", f"{word}-private-secret"),
+            copy("/etc/token.conf", "a {{ lookup('env', 'SHOP') | b64encode }} {{ ignored }}"),
+            {"debug": {"msg": f"{word} {{{{ lookup('env', 'SHOP') }}}}"}},
+            {"shell": "od -An -N16 -tx8 /dev/urandom > /etc/generated.conf"},
         )
 
+    repository.environment["SHOP"] = "outer-secret"
     revision("first")
     repository.commit()
+    repository.write({".git/info/exclude": "host_vars", "host_vars/web1": "ignored: local-secret"})
     revision("second")
     output = repository.rehearse("--vault-password-file", "password", "--no-idempotence")
     reports = [*(repository.folder / "reports").iterdir(), tmp_path / "summary.md"]
     for text in (output, *(report.read_text() for report in reports)):
         assert "-secret" not in text and "registered secret" not in text
-        assert "terces-" not in text
+        assert "terces-" not in text and "b3V0ZXIt" not in text
+    assert not re.search(r"[0-9a-f]{16}", repository.comment)
     assert "+ workers = 6" in output
     assert "provision rehearse site.yml" in (repository.folder / "reports/test.html").read_text()
     assert len(repository.changes()) == 6
@@ -178,3 +193,108 @@ def test_the_swarms_services_and_labels_and_consuls_keys_are_measured(repository
         ("the cluster", "+ label zone of web1"),
         ("the cluster", "+ Consul key shop/mode"),
     }
+    assert "3 changes on the cluster since HEAD" in repository.comment
+
+    repository.commit()  # Its second run fails, because the service exists.
+    repository.tasks({"command": service.replace("sleep", "slep").replace("create", "create -d")})
+    output = repository.rehearse("--no-leftovers", *software, expect=2)
+    assert "HEAD fails, so the working tree is rehearsed on new machines" in output
+    assert "service shop runs 0/1 replicas" in repository.comment
+    assert "slep: applet not found" in repository.comment
+
+
+def unit(name, command, restart="no"):
+    content = f"[Service]\nExecStart=/bin/sh -c '{command}'\nRestart={restart}\nRestartSec=1\n"
+    written = copy(f"/etc/systemd/system/{name}.service", content, register="unit")
+    arguments = {"name": name, "state": "restarted", "daemon_reload": True}
+    return written, {"systemd": arguments, "when": "unit is changed"}
+
+
+def test_what_the_edit_breaks_fails_and_what_was_broken_is_set_apart(repository):
+    known = unit("mail", "exit 7")
+    late = unit(
+        "late", "test -e /run/tried && exec sleep infinity; touch /run/tried; false", "always"
+    )
+    repository.tasks(*known, *late, *unit("web", "sleep infinity"), *unit("jobs", "sleep infinity"))
+    repository.commit()
+    crashing = unit("jobs", "sleep 1; echo no queue; false", "always")
+    repository.tasks(*known, *late, *unit("web", "sleep 1; echo no port; false"), *crashing)
+    output = repository.rehearse("--no-leftovers", expect=2)
+    assert repository.changes("broken") == {
+        ("web1", f"! unit {n}.service") for n in ("web", "jobs")
+    }
+    assert repository.changes("already_broken") == {("web1", "! unit mail.service")}
+    assert repository.comment.startswith("## Failed: ")
+    assert all(
+        log in text for log in ("no queue", "no port") for text in (output, repository.comment)
+    )
+
+
+def test_each_rehearsal_fails_for_a_broken_unit_unless_that_is_meant(repository):
+    stopped = {"service": {"name": "old", "state": "stopped"}}
+    needs = {"shell": "nft list ruleset && ifquery --list && which vi cpio fdisk udevadm"}
+    units = (*unit("web", "echo no port; false"), *unit("old", "false"), *unit("smartd", "false"))
+    repository.tasks(needs, *units, {"command": "sleep 1"}, stopped)
+    words = ("rehearse", "site.yml", "-i", "hosts", "--no-idempotence")
+    result = provision(*words, folder=repository.folder, expect=2)
+    assert "has left web.service broken" in result.stderr and "no port" in result.stderr
+    assert "smartd.service on web1 does not work: a container has no devices" in result.stdout
+    result = provision(*words, "-e", "machine_ignored_services=web", folder=repository.folder)
+    assert "web.service on web1 may not work" in result.stdout
+
+
+def test_the_edit_that_repairs_a_failing_revision_passes(repository):
+    repository.tasks(copy("/etc/half", "a"), {"fail": {"msg": "a mistake"}})
+    repository.commit()
+    repository.tasks({"command": "test ! -e /etc/half", "changed_when": False})
+    repository.rehearse("--no-leftovers", "--exit-on-change", expect=3)
+    assert repository.comment.startswith("## Passed: the changes since HEAD are not measured")
+    assert "a mistake" in repository.comment
+
+
+def test_only_a_new_task_fails_for_changing_something_in_each_run(repository):
+    stamp = {"shell": "date +%N > /etc/stamp"}
+    repository.tasks(SLOW, stamp, copy("/etc/release", "{{ lookup('env', 'RELEASE') }}"))
+    repository.commit()
+    repository.environment["RELEASE"] = "1"
+    assert "no changes since HEAD" in repository.rehearse("--exit-on-change")
+    assert repository.changes("repeated") == {("web1", "~ file /etc/stamp")}
+    repository.environment["RELEASE"] = "2"  # The cached machines would have the first value.
+    repository.tasks(SLOW, stamp, copy("/etc/release", "2"), {"name": "Again", "command": "true"})
+    output = repository.rehearse("--no-leftovers", expect=3)
+    assert not repository.changes() and "$RELEASE has changed" in output
+    assert "is not idempotent" in repository.comment and "Again" in repository.comment
+
+
+def test_a_damaged_cache_is_a_miss(repository, tmp_path):
+    repository.tasks(SLOW)
+    repository.commit()
+    repository.rehearse("--no-leftovers", "--no-idempotence")
+    files = [*(tmp_path / "cache/provision/since/clusters").rglob("*.json")]
+    assert files
+    for file in files:
+        file.write_text("{")
+    assert "no changes since HEAD" in repository.rehearse("--no-leftovers", "--no-idempotence")
+
+
+def test_a_signal_leaves_no_machine_and_no_folder(repository, tmp_path):
+    repository.tasks(
+        {"command": f"touch {tmp_path}/began", "delegate_to": "localhost", "become": False},
+        {"command": "sleep 600"},
+    )
+    repository.commit()
+    (tmp_path / "tmp").mkdir()
+    environment = os.environ | repository.environment | {"TMPDIR": str(tmp_path / "tmp")}
+    words = ("rehearse", "site.yml", "-i", "hosts", "--since", "HEAD", "--no-leftovers")
+    command = [sys.executable, "-m", "provision", *words]
+    with subprocess.Popen(
+        command, cwd=repository.folder, env=environment, process_group=0
+    ) as process:
+        try:
+            eventually((tmp_path / "began").exists, timeout=300)
+        finally:
+            os.killpg(process.pid, signal.SIGTERM)
+    root = tmp_path / "cache/provision/since"
+    filters = {"label": f"provision.workspace={root}"}
+    assert not Engine().client.containers.list(all=True, filters=filters)
+    assert not [*(tmp_path / "tmp").iterdir(), *root.glob("*/tree"), *root.glob("clusters/since-*")]
