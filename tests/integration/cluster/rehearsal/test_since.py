@@ -18,6 +18,7 @@ from provision.machines.docker.engine import Engine
 from provision.rehearsal.changes import cache
 from tests.integration.cluster.rehearsal import random_changes
 from tests.integration.command_line import provision
+from tests.software import SOFTWARE
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.cluster, pytest.mark.timeout(900)]
@@ -298,3 +299,22 @@ def test_a_signal_leaves_no_machine_and_no_folder(repository, tmp_path):
     filters = {"label": f"provision.workspace={root}"}
     assert not Engine().client.containers.list(all=True, filters=filters)
     assert not [*(tmp_path / "tmp").iterdir(), *root.glob("*/tree"), *root.glob("clusters/since-*")]
+
+
+def test_a_swarm_and_a_consul_of_the_playbook_are_measured_and_checked(repository):
+    baked = provision("image", "bake", "-e", json.dumps(SOFTWARE), folder=repository.folder).stdout
+    image = re.search(r"provision-baked:[\w-]+", baked)[0]
+    consul = unit("agent", "consul agent -dev -hcl disable_update_check=true")
+    swarm = "systemctl start docker; docker node ls || docker swarm init --advertise-addr eth0"
+    basics = (*consul, {"shell": swarm}, {"wait_for": {"port": 8500}})
+    repository.tasks(*basics)
+    repository.commit()
+    service = {"Name": "shop", "Check": {"TCP": "127.0.0.1:9", "Interval": "1s"}}
+    url = "http://127.0.0.1:8500/v1/agent/service/register"
+    register = {"uri": {"url": url, "method": "PUT", "body": json.dumps(service)}}
+    added = "consul kv put shop/mode live; echo a | docker config create page -"
+    repository.tasks(*basics, {"shell": added}, register)
+    repository.rehearse("--no-leftovers", "--up", f"--image {image}", expect=2)
+    names = ("Consul key shop/mode", "Consul service shop", "config page")
+    assert repository.changes() == {("the cluster", f"+ {name}") for name in names}
+    assert "Consul check shop of " in repository.comment
