@@ -51,16 +51,21 @@ if [ "$command" != drift ]; then
 fi
 
 reports=reports
+# On a runner that keeps its files, the verdict of an earlier job must not become this one's.
+[ "$command" != test ] || [ -z "${PROVISION_SINCE:-}" ] || rm -f reports/changes.md reports/changes.json
 if [ -n "${PROVISION_FOLDER:-}" ]; then
   reports=$PWD/reports
-  cd "./$PROVISION_FOLDER"
+  cd "./$PROVISION_FOLDER" 2>/dev/null || {
+    echo "error: PROVISION_FOLDER or the input 'folder' names $PROVISION_FOLDER, which is no folder" >&2
+    exit 2
+  }
 fi
 
 # Print the commit on which the pull request builds. Its branch may have moved on since then.
 base_commit() {
   base=$(git merge-base HEAD "$PROVISION_SINCE") || {
-    echo "error: the checkout lacks the history that HEAD shares with $PROVISION_SINCE" >&2
-    echo "hint: fetch the whole history, as with 'fetch-depth: 0' or 'GIT_DEPTH: 0'" >&2
+    echo "error: the checkout lacks $PROVISION_SINCE, or the history that HEAD shares with it" >&2
+    echo "hint: check that name, and fetch the whole history, as with 'fetch-depth: 0' or 'GIT_DEPTH: 0'" >&2
     exit 2
   }
   if [ "$base" = "$(git rev-parse "$PROVISION_SINCE^{commit}")" ]; then

@@ -17,7 +17,7 @@ from provision.rehearsal.changes.revision import Revision
 from provision.rehearsal.request import RehearsalRequest
 from provision.rehearsal.stages import rehearse
 
-_LAST_LINES = 30
+_LAST_LINES, _LONGEST_LINE = 30, 300
 
 
 class BuildFailed(ProvisionError):
@@ -131,7 +131,7 @@ def _run_worker(
         raise KeyboardInterrupt
     if finished.result is None:
         lines = [line for line in finished.output.splitlines() if line.strip()]
-        error = BuildFailed("\n".join(f"  {line[:300]}" for line in _explanation(lines)))
+        error = BuildFailed("\n".join(f"  {_cut(line)}" for line in _explanation(lines)))
         error.exit_code = max(finished.exit_code, 1)
         raise error
     return finished.result
@@ -145,6 +145,11 @@ def _build(build: _Build, invocation: Invocation) -> Record:
         with recording.inputs.recording():
             rehearse(build.rehearsal, invocation, recording)
     return recording.result()
+
+
+def _cut(line: str) -> str:
+    """Return the beginning of a long line. Half a secret is hard to hide, so words stay whole."""
+    return line if len(line) <= _LONGEST_LINE else f"{line[:_LONGEST_LINE].rpartition(' ')[0]} ..."
 
 
 def _explanation(lines: Sequence[str]) -> list[str]:

@@ -113,7 +113,8 @@ class Screen:
 
     def name(self, text: str) -> str:
         """Return a statement about a thing, whose name may be a secret."""
-        return self._judged(self.without_known(text), Trust.PLAIN_WORDS)
+        parts = self.without_known(text).split("/")  # A path stays readable around a secret.
+        return "/".join(self._judged(part, Trust.PLAIN_WORDS) for part in parts)
 
     def line(self, text: str, trust: Trust | None = Trust.PLAIN_WORDS) -> str:
         """Return a line of a file or a log. Without ``trust``, only known secrets are hidden."""
@@ -147,10 +148,10 @@ class Screen:
         lower_word = word.lower()
         if trust is Trust.NOTHING:
             return lower_word in self._public and lower_word not in self._secret
-        if lower_word in self._public or _NUMBER.fullmatch(word):
-            return True
-        is_from_outside = lower_word in self.secrets.passed_words or lower_word in self._secret
-        return trust is Trust.PLAIN_WORDS and not is_from_outside and bool(_PLAIN.fullmatch(word))
+        if lower_word in self._public or lower_word in self._secret:
+            return lower_word in self._public
+        is_plain = _PLAIN.fullmatch(word) and lower_word not in self.secrets.passed_words
+        return bool(_NUMBER.fullmatch(word) or (trust is Trust.PLAIN_WORDS and is_plain))
 
 
 def _start_of_secret(line: str) -> int:

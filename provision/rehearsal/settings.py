@@ -25,7 +25,7 @@ class Settings:
 
     @classmethod
     def read(cls, cluster: Cluster, rehearsal: Rehearsal) -> Settings:
-        """Raises UsageError if a path is not absolute."""
+        """Raises UsageError for a value that is no list, and a path that is not absolute."""
 
         def entries(name: str) -> dict[str, list[str]]:
             return {
@@ -47,7 +47,12 @@ def of_all(entries: Mapping[str, Sequence[str]]) -> set[str]:
 
 def _entries(name: str, host: str, scope: Mapping[str, Any]) -> list[str]:
     value = scope.get(name) or []
-    entries = [str(entry) for entry in value] if isinstance(value, list) else str(value).split(",")
+    parts = value.split(",") if isinstance(value, str) else value
+    if not isinstance(parts, list) or not all(
+        isinstance(part, str | int | float) for part in parts
+    ):
+        raise UsageError(f"{name} of {host} is no list of texts", hint=f"write `{name}: [a, b]`")
+    entries = list(map(str, parts))
     if name not in (IGNORED_PATHS, PUBLIC_PATHS):
         return entries
     for entry in entries:

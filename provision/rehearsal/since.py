@@ -65,13 +65,15 @@ def measure(request: SinceRequest, given: Invocation) -> tuple[Passed, changes.C
         ProvisionError: a stage has failed. Its exit code is that of `provision test`.
     """
     rehearsal, options = request.rehearsal, request.rehearsal.options
+    for name in _REPORTS:  # The verdict of an earlier call must not outlast a mistake.
+        with suppress(OSError):
+            (options.reports / name).unlink()
     require_playbook(rehearsal)
     revision = Revision.find(request.revision)
     _check(rehearsal, given)
     inventory = inventory_of(rehearsal, given)
-    for file in (options.reports / name for name in _REPORTS):
-        prepare(file)
-        file.unlink(missing_ok=True)
+    for name in _REPORTS:
+        prepare(options.reports / name)
     measurement = Measurement(revision, knows_secrets=not options.uses_ansible)
     try:
         with termination_as_interrupt():
@@ -109,7 +111,7 @@ def _build_new_machines(
     try:
         measurement.fresh = builds.of_working_tree(rehearsal, given, measurement.revision)
     except BuildFailed as error:
-        error.message = f"on new machines, it fails:\n{error.message}"
+        error.message = f"on new machines, it fails:\n{measurement.screened(error.message)}"
         if error.exit_code != stages.EXIT_FAILED:  # The old machines would not make it valid.
             error.message = f"the working tree cannot be rehearsed; {error.message}"
             raise
@@ -147,9 +149,9 @@ def _old_machines(
                 rehearsal, invocation, revision, tree, entry
             )
         except BuildFailed as error:
-            measurement.failure_of_old = error.message
+            measurement.failure_of_old = measurement.screened(error.message)
             warning = f"{revision.name} fails, so the working tree is rehearsed on new machines:"
-            inform(clean(Notice.warning(f"{warning}\n{error.message}")))
+            inform(clean(Notice.warning(f"{warning}\n{measurement.failure_of_old}")))
             if store.directory.exists():
                 down(store.root, store.name)
         else:

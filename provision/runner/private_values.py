@@ -146,7 +146,7 @@ def _of_plaintext(plaintext: bytes) -> _Collector:
         document = None
     has_variables = isinstance(document, Mapping | list)
     if has_variables:
-        for name, value in _scalars(document, ""):
+        for name, value in scalars(document, ""):
             values.add(value, has_secret_name=bool(re.search(SECRET_NAME, name)))
     if has_variables and "\n" in text:
         values.texts.add(text)
@@ -155,14 +155,14 @@ def _of_plaintext(plaintext: bytes) -> _Collector:
     return values
 
 
-def _scalars(value: Any, name: str) -> Iterator[tuple[str, str]]:
+def scalars(value: Any, name: str) -> Iterator[tuple[str, str]]:
     """Yield each text and number of a document, after the keys that lead to it."""
     if isinstance(value, Mapping):
         for key, part in value.items():
-            yield from _scalars(part, f"{name}.{key}")
+            yield from scalars(part, f"{name}.{key}")
     elif isinstance(value, list):
         for part in value:
-            yield from _scalars(part, name)
+            yield from scalars(part, name)
     elif not isinstance(value, VaultText):
         yield name, str(value)
 

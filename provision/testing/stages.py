@@ -352,6 +352,7 @@ def play(
     try:
         code = trial.runner.play(_skipping(trial), recorder)
     finally:
+        recorder.before_report()
         write_file(trial.reports / junit, junit_xml(recorder))
     if code and trial.options.uses_ansible:
         _annotate(trial, recorder)
@@ -391,6 +392,7 @@ def play_again(
     """
     announce(f"Running {trial.title} again, which must change nothing")
     code = trial.runner.play(_skipping(trial, "molecule-idempotence-notest"), recorder)
+    recorder.before_report()
     if not code:  # For the reports, each change is a failure.
         for task in tasks_of(recorder):
             task.outcomes = [

@@ -28,6 +28,7 @@ class PlaybookRun(Recorder):
         skipped_by_machine: the tasks that a condition on the virtualization has skipped.
         witness: gets each ``Turn`` of provision's runner.
         follower: gets each event.
+        before_report: is called once the run has ended, before a report is written.
     """
 
     def __init__(self, record: CommandRecord | None = None) -> None:
@@ -39,6 +40,7 @@ class PlaybookRun(Recorder):
         self.skipped_by_machine: list[TaskRecord] = []
         self.witness: Callable[[Turn], object] | None = None
         self.follower: Subscriber | None = None
+        self.before_report: Callable[[], object] = lambda: None
         if record:
             record.runs.append(self)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import time
 from typing import Any, Iterator, List, Mapping, NamedTuple, Optional, Sequence
 
@@ -26,7 +27,12 @@ _UNIT_FIELDS = (
 _EXITED = "1"
 _STOPPED_CODES = (130, 137, 143)
 """A program that is told to stop may exit with 128 plus the number of the signal."""
-_LOG_LINES = 10
+_LOG_LINES, _READ_LINES = 10, 100
+_OF_SYSTEMD = re.compile(
+    r"(Start(ed|ing)|Stopp(ed|ing)|Failed to start) .*"
+    r"|\S+: (Consumed|Deactivated|Failed with result|Scheduled restart|Start request repeated).*"
+)
+"""These lines surround each start, and would displace the program's own."""
 
 
 class Suspect(NamedTuple):
@@ -177,13 +183,19 @@ def last_lines(kind: str, name: str) -> List[str]:
     """Return the end of a suspect's log, which is empty if it cannot be read."""
     with contextlib.suppress(ModuleFailed, OSError):
         if kind == "unit":
-            options = ("--quiet", "--output=cat", "--lines={}".format(_LOG_LINES), "--unit")
-            return reading.output("journalctl", *options, name).splitlines()
+            options = ("--quiet", "--output=cat", "--lines={}".format(_READ_LINES), "--unit")
+            return telling_lines(reading.output("journalctl", *options, name))
         engine = reading.engine()
         if engine and kind != "Consul":
-            query = {"stdout": True, "stderr": True, "tail": _LOG_LINES}
+            query = {"stdout": True, "stderr": True, "tail": _READ_LINES}
             log = engine.raw("/{}s/{}/logs".format(kind, segment(name)), query)
             is_framed = log[1:4] == bytes(3)  # The log of a program with a terminal is not.
             text = (streams.demultiplexed(log) if is_framed else log).decode("utf-8", "replace")
-            return text.splitlines()[-_LOG_LINES:]
+            return telling_lines(text)
     return []
+
+
+def telling_lines(log: str) -> List[str]:
+    """Return the last lines of a log, each only once, because each crash repeats them."""
+    lines = (line for line in reversed(log.splitlines()) if not _OF_SYSTEMD.fullmatch(line))
+    return list(dict.fromkeys(lines))[:_LOG_LINES][::-1]

@@ -1,5 +1,6 @@
 """Decide from the records of a machine what an edit has caused. This changes nothing."""
 
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -9,6 +10,8 @@ from provision.rehearsal.changes.file_changes import Sides
 from provision.rehearsal.changes.record import MachineRecord, Record
 from provision.rehearsal.health import Problem
 from provision.report.changes import Change
+
+_EXIT_CODE = re.compile(r"exit (?:code |\()(\d+)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,16 +64,22 @@ class Breakage:
 def of_problems(after: Sequence[Problem], old: Record | None, fresh: Record | None) -> Breakage:
     """Compare the same machines with their last state, and new ones with the revision's first."""
     result = Breakage([], [])
-    keys = [{problem.key for problem in state.problems} for state in (old.states if old else ())]
-    at_first, before = keys or (set(), set())
+    at_first, before = [state.problems for state in old.states] if old else [(), ()]
     for problem in after:
-        (result.known if problem.key in before else result.new).append(problem)
+        (result.known if _is_among(problem, before) else result.new).append(problem)
     seen = {problem.key for problem in after}
     for problem in fresh.states[0].problems if fresh else ():
         if problem.key not in seen:
             only_new = replace(problem, text=f"{problem.text}, but only on new machines")
-            (result.known if problem.key in at_first else result.new).append(only_new)
+            (result.known if _is_among(problem, at_first) else result.new).append(only_new)
     return result
+
+
+def _is_among(problem: Problem, known: Sequence[Problem]) -> bool:
+    """Return whether the same thing was broken, unless it now exits with another code."""
+    same = [problem, *(other for other in known if other.key == problem.key)]
+    codes = {code for own in same for code in _EXIT_CODE.findall(own.text)}
+    return len(same) > 1 and len(codes) <= 1
 
 
 def by_host(problems: Sequence[Problem]) -> Mapping[str, list[Change]]:

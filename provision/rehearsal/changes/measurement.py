@@ -1,12 +1,13 @@
 """Observe the working tree's run on the machines of a revision, and build the report."""
 
+import json
 import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import reduce
+from functools import partial, reduce
 from operator import attrgetter, or_
 
 from provision import grouping
@@ -20,13 +21,15 @@ from provision.rehearsal.changes.record import Machines, Record
 from provision.rehearsal.changes.recording import Witness
 from provision.rehearsal.changes.revision import Revision
 from provision.rehearsal.health import Problem, Unhealthy
-from provision.rehearsal.secrecy import Screen, Secrets
+from provision.rehearsal.secrecy import Screen, Secrets, Trust
 from provision.report import changes
 from provision.report.changes import CLUSTER, ChangeReport
+from provision.report.files import write_file
 from provision.report.record import CommandRecord, TaskRecord
+from provision.runner.events import Status
 from provision.testing import stages
 from provision.testing.stages import Trial
-from provision.testing.verdict import tasks_of
+from provision.testing.verdict import PlaybookRun, tasks_of
 
 _MESSAGE_LINES = 10
 _OF_SET_UP = re.compile(r"(provision|requirements|vault-substitutes)\.ya?ml")
@@ -53,7 +56,7 @@ class Measurement(Witness):
     Attributes:
         old: None if the revision has failed, so that the working tree runs on new machines.
         fresh: machines that have only had the working tree, if leftovers are measured.
-        failure_of_old, failure_if_new: the output of these two builds, if they have failed.
+        failure_of_old, failure_if_new: the ``screened`` output of a build that has failed.
     """
 
     def __init__(self, revision: Revision, *, knows_secrets: bool) -> None:
@@ -82,7 +85,35 @@ class Measurement(Witness):
             try:
                 yield
             finally:
+                self._screen_code_quality()
                 command.changes = self._report = self._with_limits(self._report)
+
+    def new_run(self, command: CommandRecord) -> PlaybookRun:
+        run = super().new_run(command)
+        run.before_report = partial(self._screen_outcomes, run)
+        return run
+
+    def screened(self, text: str) -> str:
+        """Return the output of a program without what is not public."""
+        return "\n".join(map(self._screen().line, text.splitlines()))
+
+    def _screen_outcomes(self, run: PlaybookRun) -> None:
+        """Keep what tasks have printed out of the HTML and JUnit reports, unless it is public."""
+        outcomes = [outcome for task in tasks_of(run) for outcome in task.outcomes]
+        if wordy := [o for o in outcomes if o.details or o.diff or o.status is Status.FAILED]:
+            screen = self._screen()
+            for outcome in wordy:
+                outcome.message = "\n".join(map(screen.line, outcome.message.splitlines()))
+                outcome.details = "\n".join(map(screen.line, outcome.details.splitlines()))
+                outcome.diff = [screen.line(line, Trust.NUMBERS) for line in outcome.diff]
+
+    def _screen_code_quality(self) -> None:
+        file = self.trial.reports / stages.CODE_QUALITY
+        if file.exists() and (problems := json.loads(file.read_bytes())):
+            screened = [
+                {**own, "description": self.screened(own["description"])} for own in problems
+            ]
+            write_file(file, json.dumps(screened, indent=2) + "\n")
 
     def after_first_run(self) -> None:
         if self.old is None:
@@ -126,19 +157,18 @@ class Measurement(Witness):
         """Return the report, given the summary of a rehearsal that has passed, or its error."""
         if isinstance(verdict, str):
             return replace(self._report, reason=verdict)
-        screen, lines = self._screen(), verdict.message.splitlines()
+        lines = verdict.message.splitlines()
         if isinstance(verdict, Unhealthy):  # The report has a section for the rest.
             return replace(self._report, has_passed=False, reason=lines[0])
         if verdict.exit_code == stages.EXIT_FAILED:
             lines += self._messages_of_failed_tasks()
-        reason = "\n".join(map(screen.line, lines))
-        return replace(self._report, has_passed=False, reason=reason)
+        return replace(self._report, has_passed=False, reason=self.screened("\n".join(lines)))
 
     def _messages_of_failed_tasks(self) -> Iterator[str]:
         tasks = (task for run in self.runs for task in tasks_of(run))
         outcomes = (o for task in tasks for o in task.outcomes if o.failed and self._knows_secrets)
         for message in dict.fromkeys(outcome.message for outcome in outcomes):
-            yield from (f"    {line[:300]}" for line in message.splitlines()[:_MESSAGE_LINES])
+            yield from (f"    {line}" for line in message.splitlines()[:_MESSAGE_LINES])
 
     def _screen(self) -> Screen:
         records = [own for own in (self.old and self.old.record, self.fresh) if own]
@@ -242,13 +272,13 @@ class Measurement(Witness):
         for option, tags in (("--tags", play.tags), ("--skip-tags", play.skip_tags)):
             if tags:
                 notes.append(f"{option} {','.join(tags)} leaves out tasks")
-        screen = self._screen() if self.failure_of_old else Screen(self.evidence.secrets())
+        screen = Screen(self.evidence.secrets())
         return replace(
             report,
             notes=notes,
             differences=list(map(screen.without_known, self.trial.differences)),
             unmeasured_hosts=[host for server in self.rehearsal.absent for host in server.hosts],
-            failure_of_revision="\n".join(map(screen.line, self.failure_of_old.splitlines())),
+            failure_of_revision=self.failure_of_old,
         )
 
 

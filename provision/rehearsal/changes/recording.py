@@ -7,17 +7,17 @@ from dataclasses import replace
 from pathlib import Path
 
 from provision import outside
+from provision.commands.variables import parse_extra_vars
 from provision.inventory.rehearsal import Rehearsal
-from provision.outside import Question
 from provision.rehearsal import settings
 from provision.rehearsal.changes import inputs, record
 from provision.rehearsal.changes.inputs import Inputs
+from provision.rehearsal.changes.outer_values import OuterValues
 from provision.rehearsal.changes.record import Record, State
 from provision.rehearsal.changes.revision import files_of
 from provision.rehearsal.observer import Observer
-from provision.rehearsal.secrecy import Screen, Secrets, names_secret, words_of
+from provision.rehearsal.secrecy import Secrets, words_of
 from provision.report.record import CommandRecord, TaskRecord
-from provision.runner import private_values
 from provision.runner.events import Subscriber, Turn
 from provision.testing.stages import Trial
 from provision.testing.verdict import PlaybookRun
@@ -41,28 +41,28 @@ class Witness(Observer):
         super().__init__()
         self.checkout, self.replacements, self.inputs = checkout, replacements, Inputs()
         self.played, self._during_run = Inputs(), ExitStack()
-        files = files_of(checkout)
+        self._files = files = files_of(checkout)
         names = (str(file.relative_to(checkout)) for file in files)
         self._own = Secrets(public_words=words_of([str(checkout), *names, *inputs.texts(files)]))
+        self._outer = OuterValues(checkout, files, Secrets(), ())
 
     @contextmanager
     def observing(
         self, trial: Trial, rehearsal: Rehearsal, record: CommandRecord
     ) -> Iterator[None]:
-        def hide(question: Question) -> None:
-            for value in outside_values(question, screen, public_values):
-                private_values.add_answer(value)
-
         with super().observing(trial, rehearsal, record):
             names = (name for server in rehearsal.servers for name in (server.name, *server.hosts))
             self._own.public_words |= words_of(names)
             public_values = settings.of_all(self.settings.public_values)
-            screen = Screen(self._own)
-            with outside.watched(hide), self._during_run:
+            self._outer = OuterValues(self.checkout, self._files, self._own, public_values)
+            given = (*trial.options.up.extra_vars, *trial.options.play.extra_vars)
+            self._outer.add_variables(parse_extra_vars(given, trial.invocation.passwords.vault))
+            with outside.watched(self._outer.add_question), self._during_run:
                 yield
 
     def new_run(self, record: CommandRecord) -> PlaybookRun:
         def witness(turn: Turn) -> None:
+            self._outer.add_opened(self.played.opened.copy())  # before the result is shown
             self.evidence(turn)
             self.inputs.add_turn(turn)
 
@@ -78,19 +78,8 @@ class Witness(Observer):
 
     def secrets(self) -> Secrets:
         required = inputs.texts(inputs.of_requirements(self.inputs.paths))
-        return self._own | Secrets(public_words=words_of(required)) | self.evidence.secrets()
-
-
-def outside_values(question: Question, screen: Screen, public_values: set[str]) -> Iterator[str]:
-    """Yield the answers of a lookup that do not come from the repository, apart from paths."""
-    if not inputs.is_external(question):
-        return
-    is_secret = names_secret(f"{question.source} {question.terms}")
-    for value in question.answers:
-        if not isinstance(value, str) or not value or value in public_values:
-            continue
-        if (is_secret or not screen.covers(value)) and not Path(value).exists():
-            yield value
+        public = self._own | Secrets(public_words=words_of(required))
+        return public | self._outer.secrets | self.evidence.secrets()
 
 
 class Recording(Witness):

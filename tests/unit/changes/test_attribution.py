@@ -95,6 +95,18 @@ def test_a_problem_is_known_only_if_the_revision_has_it_in_the_same_situation():
     assert attribution.of_problems(problems("at first"), old, None).new
 
 
+@pytest.mark.parametrize(
+    ("text", "is_known"),
+    [("fails (exit code 1)", True), ("keeps failing", True), ("fails (exit code 203)", False)],
+)
+def test_another_exit_code_is_another_problem(text, is_known):
+    old = Record([State({}, [Problem("web", "unit", "a", "a fails (exit code 1)")])] * 2)
+    assert (
+        bool(attribution.of_problems([Problem("web", "unit", "a", text)], old, None).known)
+        == is_known
+    )
+
+
 def test_without_a_revision_each_problem_is_new():
     (change,) = attribution.by_host(attribution.of_problems(problems("a"), None, None).new)["web"]
     assert (change.text, change.lines) == ("a fails", ("  a line",))

@@ -169,3 +169,9 @@ def test_the_error_has_each_log_once():
         2,
         "site.yml has left a broken\n  x, y: a has failed\n      why",
     )
+
+
+def test_the_cause_of_a_crash_is_not_displaced_by_its_repetitions():
+    crash = "Started a.service.\nno port\na.service: Failed with result 'exit-code'.\n"
+    assert health.telling_lines("first\n" + crash * 20) == ["first", "no port"]
+    assert health.telling_lines("\n".join(map(str, range(12)))) == list(map(str, range(2, 12)))

@@ -1,5 +1,6 @@
 """A measurement turns the records of three sets of machines into a verdict and a report."""
 
+import json
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from types import SimpleNamespace
@@ -10,6 +11,7 @@ from provision.commands.play_request import PlayRequest
 from provision.errors import ProvisionError
 from provision.inventory import load_inventory
 from provision.inventory.rehearsal import Rehearsal, Server
+from provision.invocation.invocation import Invocation
 from provision.playbook import load_playbook
 from provision.rehearsal import health
 from provision.rehearsal.changes import record
@@ -46,7 +48,12 @@ class Machines:
         self.records, self.problems = {"web": machine(), CLUSTER: MachineRecord()}, []
         self.variables, self.command = {}, CommandRecord()
         self.trial = SimpleNamespace(
-            title="site.yml", options=TrialOptions(), differences=[], excused_checks=set()
+            title="site.yml",
+            options=TrialOptions(),
+            differences=[],
+            excused_checks=set(),
+            reports=Path("reports"),
+            invocation=Invocation(),
         )
 
     def take(self, cluster, replacements, names=None):
@@ -70,6 +77,7 @@ class Machines:
         recorder = observer.new_run(self.command)
         playbooks, hosts = [load_playbook(Path("site.yml"), catalog())], load_inventory(["web,"])
         run(playbooks, hosts, RunOptions(), sessions=LocalSessions(), subscribers=[recorder])
+        recorder.before_report()
         return list(tasks_of(recorder))
 
     def measure(self, *tasks, old=None, fresh=None, knows_secrets=True, **attributes):
@@ -132,7 +140,7 @@ def test_the_report_has_the_effects_with_their_tasks_and_names_what_is_left_out(
     assert report.effects[0].changes[0].task == "site.yml:4"
     assert texts(report.missing) == ["/etc/new"] and report.has_leftovers
     assert (report.unmeasured_hosts, report.differences) == (["db"], ["no machine for db"])
-    assert report.notes == ["the playbook has not read these edited files: a, unused.yml"]
+    assert report.notes == ["the playbook has not read these edited files: unused.yml"]
     assert machines.command.changes.effects == report.effects
 
 
@@ -174,10 +182,10 @@ def test_only_what_the_edit_breaks_fails_and_its_log_has_no_secret(machines):
 
 
 def test_without_the_revision_nothing_is_measured_but_health_counts(machines):
-    failures = {"failure_of_old": "no role Zx81Qq", "failure_if_new": "it fails"}
+    failures = {"failure_of_old": "no role", "failure_if_new": "it fails"}
     report = machines.measure(old=False, **failures)
     assert report.has_passed and not report.is_measured and not report.notes
-    assert report.failure_of_revision == "no role ********"
+    assert report.failure_of_revision == "no role"
     machines.problems = [broken("shop")]
     assert not machines.measure(old=False).has_passed
 
@@ -199,6 +207,24 @@ def test_the_message_of_a_failed_task_is_in_the_report_without_values_from_outsi
     assert task.outcomes[0].message == "no ********"
     report = measurement.report(failure("site.yml failed", exit_code))
     assert report.reason == "site.yml failed" + "\n    no ********" * has_message
+
+
+def test_no_report_has_what_a_failed_task_prints_of_secrets(machines):
+    Path(".git/info/exclude").write_text("local.yml")
+    Path("local.yml").write_text("phrase: workers horse shop")
+    machines.trial.options = TrialOptions(play=PlayRequest(extra_vars=("pin=60417",)))
+    problems = Path("reports/code-quality.json")
+    problems.parent.mkdir()
+    problems.write_text('[{"description": "no Zx81Qq", "severity": "major"}]')
+    measurement = Measurement(Revision.find("HEAD"), knows_secrets=True)
+    with machines.observed(measurement) as play:
+        _, task = play(
+            "include_vars: local.yml", "shell: echo {{ phrase }} 60417 Zx81Qq >&2; false"
+        )
+    printed = f"{task.outcomes[0].message} {task.outcomes[0].details}"
+    assert "******** ******** ********" in printed
+    assert not [text for text in ("workers", "60417", "Zx81Qq") if text in printed]
+    assert json.loads(problems.read_text()) == [{"description": "no ********", "severity": "major"}]
 
 
 def test_the_project_can_show_a_value_from_outside(machines, monkeypatch):

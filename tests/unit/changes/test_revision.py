@@ -192,7 +192,9 @@ def test_the_fingerprint_follows_ignored_files_but_not_edits():
     ],
 )
 def test_bad_input_is_refused_before_a_machine_exists(options, reason, capsys):
+    write({"reports/changes.md": "## Passed"})
     assert run(["rehearse", "site.yml", *options.split()]) == 2
+    assert Path("reports/changes.md").exists() == ("--since" not in options)
     assert reason in capsys.readouterr().err
 
 

@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+import os
 import random
 import string
 from urllib.parse import quote
@@ -9,9 +10,10 @@ from urllib.parse import quote
 import pytest
 
 from provision.outside import PATH_TEST, Question
+from provision.rehearsal.changes.outer_values import OuterValues
 from provision.rehearsal.changes.record import words_of_packages
-from provision.rehearsal.changes.recording import outside_values
 from provision.rehearsal.secrecy import Screen, Secrets, Trust, words_of
+from provision.runner import private_values
 from tests.unit.changes.records import FOLDER, lines, machine, text
 
 REPOSITORY = "workers = 8; db password; url = postgres://shop@db; user shop; /etc/app.conf"
@@ -65,7 +67,8 @@ def test_a_plain_word_is_hidden_if_a_task_has_brought_it_from_outside():
     assert screen().line("user alice shop") == "user alice shop"
     for fields in ({"passed_words": {"alice", "shop"}}, {"secret_words": {"alice"}}):
         assert screen(**fields).line("user alice shop") == "user ******** shop"
-        assert screen(**fields).name("/home/alice") == "********"
+        assert screen(**fields).name("/home/alice") == "/home/********"
+    assert screen(secret_words={"4711"}).line("workers 4711") == "workers ********"
 
 
 def test_a_public_word_is_hidden_where_a_secret_may_be_that_word():
@@ -110,7 +113,13 @@ def test_a_generated_name_is_hidden_but_a_version_is_not():
     package = {"libx11x-6a": {"version": "1", "automatic": "no"}}
     new = machine(files | {f"/etc/{SECRET}": FOLDER}, package=package)
     shown = lines(machine(), new, public="")
-    assert set(shown) == {"+ ********", "+ /opt/hook/, 6 files", "+ package libx11x-6a"}
+    assert set(shown) == {
+        "+ ********",
+        "+ ********/********",
+        "+ /etc/********/",
+        "+ /opt/hook/, 6 files",
+        "+ package libx11x-6a",
+    }
 
 
 def test_the_words_of_packages_are_public_while_no_task_has_edited_their_files():
@@ -133,9 +142,45 @@ def test_the_words_of_packages_are_public_while_no_task_has_edited_their_files()
         (Question("env", ["USER"], ["shop"]), False),
         (Question("env", ["HOME"], ["/usr"]), False),
         (Question("env", ["TOKEN"], ["", 7, "declared"]), False),
+        (Question("file", ["~/token"], ["r2d2c3po"]), True),
+        (Question("file", ["files/key.pub"], ["shop"]), False),
         (Question("vars", ["a"], ["r2d2c3po"]), False),
         (Question(PATH_TEST, ["a"], ["r2d2c3po"]), False),
     ],
 )
-def test_the_answer_of_a_lookup_is_hidden_in_all_output_if_it_is_from_outside(question, is_hidden):
-    assert bool([*outside_values(question, screen(), {"declared"})]) == is_hidden
+def test_the_answer_of_a_lookup_is_hidden_in_all_output_if_it_is_from_outside(
+    outer, question, is_hidden
+):
+    outer.add_question(question)
+    assert bool(private_values._answers) == is_hidden
+
+
+@pytest.fixture
+def outer(tmp_path, monkeypatch):
+    monkeypatch.setattr(private_values, "_answers", set())
+    own = Secrets(public_words=words_of([REPOSITORY]))
+    return OuterValues(tmp_path / "shop", [tmp_path / "shop/own.yml"], own, {"declared"})
+
+
+def test_variables_from_outside_are_secret_unless_the_repository_has_their_words(outer):
+    variables = {
+        "a": ["shop db horse"],
+        "db": {"password": "shop"},
+        "port": 8080,
+        "user": "shop db",
+    }
+    outer.add_variables(variables | {"template": "{{ other_name }}"})
+    assert private_values._answers == {"shop db horse", "shop"}
+    assert outer.secrets.secret_words == {"8080"}
+
+
+def test_the_ignored_files_of_variables_that_a_run_opens_are_from_outside(outer, tmp_path):
+    names = ["ignored.yml", "host_vars/web", "own.yml", "notes.txt", "../beside.yml", "role/a.yml"]
+    for name in (*names, "role/meta/.galaxy_install_info"):
+        (tmp_path / "shop" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "shop" / name).write_text(f"token: {name}")
+    (tmp_path / "shop/broken.yml").write_text("a: [")
+    outer.add_opened(
+        {os.path.normpath(tmp_path / "shop" / name) for name in (*names, "broken.yml", "no.yml")}
+    )
+    assert private_values._answers == {"ignored.yml", "host_vars/web"}
