@@ -93,7 +93,8 @@ def _measure(items):
 
 def _mutate(items):
     for file in files(SOURCES):
-        importlib.import_module(file.removesuffix(".py").replace("/", "."))
+        if file.startswith("provision/"):  # Tests load the programs of playbooks from their files.
+            importlib.import_module(file.removesuffix(".py").replace("/", "."))
     gc.unfreeze()
     functions = defaultdict(list)
     for function in gc.get_objects():

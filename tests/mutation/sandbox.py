@@ -16,7 +16,7 @@ SHARED = Path("/mutation")
 """The place of the records inside the sandbox."""
 
 _SYSTEM = ("/usr", "/etc", "/bin", "/sbin", "/lib", "/lib64", sys.base_prefix, sys.prefix)
-_COPIED = ("provision", "tests")
+_COPIED = ("playbooks", "provision", "tests")
 _ISOLATE = ("bwrap", "--unshare-all", "--unshare-user", "--die-with-parent", "--new-session")
 
 

@@ -97,8 +97,8 @@ SECTIONS = {
         "than Python 3.15, they find or download another one.",
         "PYTEST_ADDOPTS": "Further options for the pytest run of `provision verify`.",
         "PROVISION_LIKE PROVISION_JOB PROVISION_UP PROVISION_TEST PROVISION_PLAY "
-        "PROVISION_REHEARSE PROVISION_REPOSITORY": "Read by the [CI templates](../ci.md), not "
-        "by the command.",
+        "PROVISION_REHEARSE PROVISION_SINCE PROVISION_FOLDER PROVISION_REPOSITORY": "Read by the "
+        "[CI templates](../ci.md), not by the command.",
         "PROVISION_ACCESS": "The export of a [drift job](../ci.md#detect-drift). If it is set, "
         "`play` and `run` use the imported logins for the nodes among the hosts of `ansible.cfg`.",
     },
