@@ -27,6 +27,7 @@ from provision.report.changes import CLUSTER, ChangeReport
 from provision.report.files import write_file
 from provision.report.record import CommandRecord, TaskRecord
 from provision.runner.events import Status
+from provision.runner.run_secrets import WITHHELD_DIFF
 from provision.testing import stages
 from provision.testing.stages import Trial
 from provision.testing.verdict import PlaybookRun, tasks_of
@@ -105,7 +106,10 @@ class Measurement(Witness):
             for outcome in wordy:
                 outcome.message = "\n".join(map(screen.line, outcome.message.splitlines()))
                 outcome.details = "\n".join(map(screen.line, outcome.details.splitlines()))
-                outcome.diff = [screen.line(line, Trust.NUMBERS) for line in outcome.diff]
+                outcome.diff = [
+                    line if line == WITHHELD_DIFF else screen.line(line, Trust.NUMBERS)
+                    for line in outcome.diff
+                ]
 
     def _screen_code_quality(self) -> None:
         file = self.trial.reports / stages.CODE_QUALITY

@@ -376,3 +376,19 @@ def test_the_change_of_a_workload_names_its_settings_and_shows_public_values(kin
     assert lines(old, restarted) == [f"! {kind} web restarts"]
     assert lines(old, restarted, is_same_machine=False) == []
     assert lines(machine(), old)[0].startswith(f"+ {kind} web (image: shop:1")
+
+
+def test_the_own_rules_and_policies_come_first_among_many():
+    rules = [*(f"rule {number}" for number in range(9)), "ufw-user-input", "iptables -P INPUT DROP"]
+    shown = lines(machine(), machine(**{"firewall rule": {rule: {} for rule in rules}}))
+    assert shown[1:3] == ["+ ufw-user-input", "+ iptables -P INPUT DROP"]
+
+
+def test_only_an_unchanged_file_is_still_from_dpkg():
+    earlier = machine(
+        {"/same": text("a", by_dpkg=True), "/edited": text("a", by_dpkg=True), "/own": text("a")}
+    )
+    now = machine({"/same": text("a"), "/edited": text("b"), "/own": text("a"), "/new": text("a")})
+    assert [path for path, file in now.with_history(earlier).files.items() if file.by_dpkg] == [
+        "/same"
+    ]

@@ -4,7 +4,10 @@ import re
 from pathlib import Path
 from types import SimpleNamespace
 
+import pytest
+
 from provision.agent.record.files import File
+from provision.errors import Location
 from provision.inventory import Vault, load_inventory
 from provision.playbook import load_playbook
 from provision.rehearsal.changes.file_changes import Sides, compare
@@ -134,8 +137,53 @@ def test_the_masked_units_are_those_of_the_image():
     assert masked - {"systemd-modules-load.service"} == MASKED_ON_CONTAINERS
 
 
-def turn(module, arguments, result=None):
-    return Turn("a", SimpleNamespace(action=module, at=None), arguments, result or {}, False, ())
+def turn(module, arguments, result=None, written=None, **fields):
+    task = SimpleNamespace(action=module, at=Location("site.yml", 3), args=written, loop=None)
+    return Turn("a", task, arguments, result or {}, False, ())._replace(**fields)
+
+
+@pytest.mark.parametrize(
+    ("module", "arguments", "subjects"),
+    [
+        ("copy", {"dest": "/etc//a", "src": "/b"}, ["file /etc/a"]),
+        ("copy", {"dest": "relative"}, []),
+        ("apt", {"name": ["a=1", "b"]}, ["package a", "package b"]),
+        ("apt", {"package": "a"}, ["package a"]),
+        ("systemd", {"name": "a"}, ["unit a.service"]),
+        ("systemd", {"name": "a.timer"}, ["unit a.timer"]),
+        ("community.general.ufw", {}, ["firewall rule "]),
+    ],
+)
+def test_only_a_task_that_changes_something_is_its_cause(module, arguments, subjects):
+    evidence = Evidence()
+    evidence(turn(module, arguments))
+    assert not evidence.tasks
+    evidence(turn(module, arguments, {"changed": True}))
+    assert [f"{kind} {name}" for _, kind, name in evidence.tasks] == subjects
+
+
+@pytest.mark.parametrize(
+    ("arguments", "files", "in_files"),
+    [
+        ({"dest": "/a", "content": "/bb h4sh3d"}, {"/a"}, set()),
+        ({"cmd": "write /bb h4sh3d plainly wr1tten"}, {"/bb"}, {"h4sh3d"}),
+        ({"cmd": "write /bb h4sh3d", "creates": "/a"}, {"/a", "/bb"}, {"h4sh3d"}),
+    ],
+)
+def test_a_command_that_has_read_a_secret_may_write_it_anywhere(arguments, files, in_files):
+    evidence = Evidence()
+    evidence(turn("a", arguments, written="wr1tten", has_read_secret=True))
+    assert (evidence.secrets().files, evidence.secrets().in_files) == (files, in_files)
+
+
+def test_an_ordinary_word_of_a_vault_is_secret_once_a_task_has_used_it(monkeypatch):
+    monkeypatch.setattr("provision.inventory.vault.Vault.plaintexts", {b"a: alice\nb: robert"})
+    evidence = Evidence()
+    evidence(turn("user", {"name": "robert"}))
+    evidence(turn("user", {"name": "alice"}, has_read_secret=True, secrets=["op3n ses4me"]))
+    secrets = evidence.secrets()
+    assert secrets.values & {"alice", "robert", "op3n ses4me"} == {"alice", "op3n ses4me"}
+    assert {"alice", "robert", "ses4me"} <= secrets.secret_words
 
 
 def test_the_last_task_for_a_unit_decides_whether_it_is_meant_to_run():

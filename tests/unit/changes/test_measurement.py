@@ -104,6 +104,7 @@ class Machines:
 def machines(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("README").write_text("workers 8 shop a no")
+    Path("site.yml").touch()
     for words in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "--message=first")):
         git(*words)
     machines = Machines()
@@ -225,6 +226,13 @@ def test_no_report_has_what_a_failed_task_prints_of_secrets(machines):
     assert "******** ******** ********" in printed
     assert not [text for text in ("workers", "60417", "Zx81Qq") if text in printed]
     assert json.loads(problems.read_text()) == [{"description": "no ********", "severity": "major"}]
+
+
+def test_the_diffs_of_tasks_are_screened_too(machines, tmp_path):
+    measurement = Measurement(Revision.find("HEAD"), knows_secrets=True)
+    with machines.observed(measurement) as play:
+        (task,) = play(f"{{copy: {{dest: {tmp_path}/a, content: workers 8 Zx81Qq}}, diff: true}}")
+    assert "+workers 8 ********" in task.outcomes[0].diff
 
 
 def test_the_project_can_show_a_value_from_outside(machines, monkeypatch):

@@ -218,3 +218,23 @@ def test_a_working_tree_that_is_not_valid_still_gets_a_report(monkeypatch):
     report = Path("reports/changes.md").read_text()
     assert report.startswith("## Failed: the changes since HEAD are not measured")
     assert "site.yml is not valid" in report and "r2d2" not in report
+
+
+def test_git_answers_in_the_revision_of_a_shallow_clone(tmp_path, monkeypatch):
+    commit()
+    git("clone", "--quiet", "--depth=1", Path.cwd().as_uri(), tmp_path / "shallow")
+    monkeypatch.chdir(tmp_path / "shallow")
+    Revision.find("HEAD").unpack(tree := tmp_path / "unpacked/shallow")
+    assert git("-C", tree, "log", "--format=%s") == "next\n"
+
+
+def test_a_submodule_that_is_new_or_not_checked_out_stays_out_of_the_revision(tmp_path):
+    git("clone", "--quiet", ".", tmp_path / "role")
+    git(
+        "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", tmp_path / "role", "role"
+    )
+    assert "site.yml" in [path.name for path in Revision.find("HEAD").edited()]
+    commit()
+    git("submodule", "--quiet", "deinit", "role")
+    Revision.find("HEAD").unpack(tree := tmp_path / "unpacked/shop")
+    assert not (tree / "role/site.yml").exists()
