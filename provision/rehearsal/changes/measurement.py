@@ -21,13 +21,12 @@ from provision.rehearsal.changes.record import Machines, Record
 from provision.rehearsal.changes.recording import Witness
 from provision.rehearsal.changes.revision import Revision
 from provision.rehearsal.health import Problem, Unhealthy
-from provision.rehearsal.secrecy import Screen, Secrets, Trust
+from provision.rehearsal.secrecy import Screen, Secrets
 from provision.report import changes
 from provision.report.changes import CLUSTER, ChangeReport
 from provision.report.files import write_file
 from provision.report.record import CommandRecord, TaskRecord
 from provision.runner.events import Status
-from provision.runner.run_secrets import WITHHELD_DIFF
 from provision.testing import stages
 from provision.testing.stages import Trial
 from provision.testing.verdict import PlaybookRun, tasks_of
@@ -101,15 +100,13 @@ class Measurement(Witness):
     def _screen_outcomes(self, run: PlaybookRun) -> None:
         """Keep what tasks have printed out of the HTML and JUnit reports, unless it is public."""
         outcomes = [outcome for task in tasks_of(run) for outcome in task.outcomes]
-        if wordy := [o for o in outcomes if o.details or o.diff or o.status is Status.FAILED]:
+        for outcome in outcomes:
+            outcome.diff = ()  # It may be that of a private file, and the report has its own.
+        if failures := [outcome for outcome in outcomes if outcome.status is Status.FAILED]:
             screen = self._screen()
-            for outcome in wordy:
+            for outcome in failures:
                 outcome.message = "\n".join(map(screen.line, outcome.message.splitlines()))
                 outcome.details = "\n".join(map(screen.line, outcome.details.splitlines()))
-                outcome.diff = [
-                    line if line == WITHHELD_DIFF else screen.line(line, Trust.NUMBERS)
-                    for line in outcome.diff
-                ]
 
     def _screen_code_quality(self) -> None:
         file = self.trial.reports / stages.CODE_QUALITY

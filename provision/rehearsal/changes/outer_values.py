@@ -64,7 +64,7 @@ class OuterValues:
         is_path = value.startswith("/") and Path(value).exists()
         if not (value and is_secret) or is_path or value in self._public_values or "{{" in value:
             return
-        if has_secret_name or private_values.is_distinctive(value):
+        if has_secret_name or (private_values.is_distinctive(value) and not value.isalpha()):
             private_values.add_answer(value)  # The playbook's output hides it too.
         else:
             self.secrets.secret_words |= words_of([value])

@@ -228,11 +228,11 @@ def test_no_report_has_what_a_failed_task_prints_of_secrets(machines):
     assert json.loads(problems.read_text()) == [{"description": "no ********", "severity": "major"}]
 
 
-def test_the_diffs_of_tasks_are_screened_too(machines, tmp_path):
+def test_the_diffs_of_tasks_stay_out_of_the_reports(machines, tmp_path):
     measurement = Measurement(Revision.find("HEAD"), knows_secrets=True)
     with machines.observed(measurement) as play:
         (task,) = play(f"{{copy: {{dest: {tmp_path}/a, content: workers 8 Zx81Qq}}, diff: true}}")
-    assert "+workers 8 ********" in task.outcomes[0].diff
+    assert task.outcomes[0].status.name == "CHANGED" and not task.outcomes[0].diff
 
 
 def test_the_project_can_show_a_value_from_outside(machines, monkeypatch):
@@ -267,11 +267,12 @@ def test_a_recording_has_the_inputs_from_outside_of_its_project(machines, tmp_pa
     recording = Recording(tmp_path, (), lambda event: None, is_revision=False)
     lookups = "{{ lookup('file', '/etc/passwd') | length }}{{ lookup('env', 'lower') }} $NAMED"
     with recording.inputs.recording(), machines.observed(recording) as play:
-        play(f'debug: {{msg: "{lookups}"}}')
+        play(f'debug: {{msg: "{lookups}"}}', "{command: date, delegate_to: localhost}")
         recording.after_first_run()
     result = recording.result()
     site = str(tmp_path / "site.yml")
     assert "/etc/passwd" in result.paths and site not in result.paths and site in result.played
+    assert result.unrecorded == ["a task on this machine"]
     assert result.variables == ["NAMED", "lower"]
     assert {"workers", "readme", "web"} <= result.secrets.public_words
 

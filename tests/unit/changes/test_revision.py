@@ -76,7 +76,7 @@ def test_git_answers_in_the_revision_and_cannot_change_the_checkout(
     git("tag", "v1")
     git("remote", "add", "origin", "https://git.test/shop")
     commit()
-    git("checkout", "--quiet", *["--detach"] * is_detached)
+    git("checkout", "--quiet", *(["--detach"] if is_detached else ["-b", "edit"]))
     tree, before = tmp_path / "unpacked/shop", git("show-ref", "--head")
     with monkeypatch.context() as in_hook:
         in_hook.setenv("GIT_DIR", str(Path(".git").absolute()))
