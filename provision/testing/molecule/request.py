@@ -1,6 +1,5 @@
 """Build the trial of a Molecule scenario."""
 
-import re
 import shlex
 from collections.abc import Sequence
 from dataclasses import replace
@@ -91,12 +90,13 @@ def for_scenario(
             f"{others[0]} cannot be tested together with a scenario",
             hint="run `provision test` once for each",
         )
-    _require_platforms(scenario, own.followed_by(options.play).limit or "", options.up)
+    limit = _limit_of_platforms(scenario, options)
     read_vault(options.play, invocation)
     _use_own_options(scenario, own, invocation)
     _select_tests(scenario, options.tests, no_tests=options.no_tests)
     kept = replace(invocation, named=options.on).store if options.on else None
-    play, up = replace(options.play, playbooks=(path,)), _stand_ins(scenario, options.up, kept)
+    play = replace(options.play, playbooks=(path,), limit=limit)
+    up = _stand_ins(scenario, options.up, kept)
     refuse_other_machines(play, up, invocation)
     request = TrialRequest(
         options=replace(options, play=play, up=up),
@@ -123,18 +123,26 @@ def for_scenario(
     )
 
 
-def _require_platforms(scenario: Scenario, limit: str, up: UpOptions) -> None:
-    """Raise UsageError for the platforms that cannot run, unless the user has left them out."""
-    patterns = re.split(r"[,:]", limit)
-    is_selection = bool(limit) and {platform.name for platform in scenario.platforms} >= {*patterns}
-    names = [name for name in scenario.untested_platforms if f"!{name}" not in patterns]
-    if names and not (is_selection or up.release):
-        exclusions = shlex.quote(",".join(f"!{name}" for name in scenario.untested_platforms))
+def _limit_of_platforms(scenario: Scenario, options: TrialOptions) -> str | None:
+    """Return --limit without the platforms that cannot run, which the inventory lacks.
+
+    Raises:
+        UsageError: the user has not left such a platform out.
+    """
+    exclusions = {f"!{name}": name for name in scenario.untested_platforms}
+    if not exclusions:
+        return options.play.limit
+    patterns = [*filter(None, (options.play.limit or "").split(","))]
+    is_selection = patterns and {platform.name for platform in scenario.platforms} >= {*patterns}
+    names = [name for pattern, name in exclusions.items() if pattern not in patterns]
+    if names and not (is_selection or options.up.release):
         raise UsageError(
             f"the scenario cannot be tested on {grouping.names(names)}, because there is no image "
             "for it, and Debian cannot stand for its system",
-            hint=f"pull its image, or test the other platforms with `--limit {exclusions}`",
+            hint="pull its image, or test the other platforms with "
+            f"`--limit {shlex.quote(','.join(exclusions))}`",
         )
+    return ",".join(pattern for pattern in patterns if pattern not in exclusions) or None
 
 
 def _images(options: TrialOptions, invocation: Invocation) -> Images | None:

@@ -4,12 +4,16 @@ import os
 import subprocess
 import sys
 import tarfile
+from contextlib import nullcontext
 from pathlib import Path
 
 import click
 import pytest
 
 from provision.cli.trial_options import read_play_options
+from provision.commands.play_request import PlayRequest
+from provision.commands.up_options import UpOptions
+from provision.errors import UsageError
 from provision.galaxy.checkout import Checkout
 from provision.inventory import load_inventory
 from provision.invocation.ansible_cfg import AnsibleSettings
@@ -18,7 +22,7 @@ from provision.testing.discovery import find_tests
 from provision.testing.molecule.config import interpolate, read
 from provision.testing.molecule.inventory import ADD_HOSTS
 from provision.testing.molecule.platforms import missing_packages
-from provision.testing.molecule.request import find_scenario
+from provision.testing.molecule.request import find_scenario, for_scenario
 from provision.testing.molecule.scenario import Scenario
 from provision.testing.request import TrialOptions
 from tests.compat import ansible_venv
@@ -205,3 +209,22 @@ def test_a_platforms_name_is_the_first_for_its_address(tmp_path: Path) -> None:
         "198.51.100.11 web web",
         "198.51.100.11\tnode-1",
     ]
+
+
+@pytest.mark.parametrize(
+    ("limit", "release", "result"),
+    [
+        (None, None, UsageError),
+        ("all", None, UsageError),
+        ("!rocky", None, None),
+        ("web,!rocky", None, "web"),
+        ("web", None, "web"),
+        (None, "bookworm", None),
+    ],
+)
+def test_a_platform_that_cannot_run_has_to_be_left_out(limit, release, result):
+    own = scenario("platforms: [{name: web, image: 'debian:12'}, {name: rocky, image: rockylinux}]")
+    options = TrialOptions(play=PlayRequest(limit=limit), up=UpOptions(release=release))
+    with pytest.raises(result, match="tested on rocky") if result is UsageError else nullcontext():
+        request = for_scenario(own, DEFAULT, PlayRequest(), options, Invocation())
+        assert request.options.play.limit == result
