@@ -180,7 +180,7 @@ def _open(file: str) -> _Source | None:
 
 def _with_content(content: bytes) -> _Source | None:
     try:
-        folder = _private_folder()
+        folder = private_folder()
     except OSError, RuntimeError:  # RuntimeError: the user has no home.
         return None
     return _Source(content, folder) if folder else None
@@ -195,7 +195,7 @@ def _is_ordinary(file: str) -> bool:
     return not is_private and file not in EXTRA_VARS_FILES
 
 
-def _private_folder() -> Path | None:
+def private_folder() -> Path | None:
     """Return the cache's folder, and create it if needed. Return None if the cache is not used."""
     chosen = os.environ.get("PROVISION_TEMPLATE_CACHE")
     if chosen:

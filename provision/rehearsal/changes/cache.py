@@ -38,6 +38,7 @@ from provision.rehearsal.changes.file_changes import Sides
 from provision.rehearsal.changes.measurement import Baseline
 from provision.rehearsal.changes.record import Machines, Record
 from provision.rehearsal.secrecy import Screen
+from provision.templating import disk_cache
 from provision.terminal import clean
 from provision.transport.pool import SessionPool
 
@@ -122,10 +123,12 @@ class Entry:
         whole_file.write(self._stamps, json.dumps(stamps))
 
     def _is_input(self, path: Path) -> bool:
-        """Return false for provision's own state, and for the guard, which each run touches."""
+        """Return false for provision's own state, compiled templates and guard, which runs touch."""
         cache = self.store.root.parent.resolve()
         if path.is_relative_to(cache):
             return path.is_relative_to(cache / "galaxy") or path.name == "rehearsal-seed"
+        if (templates := disk_cache.private_folder()) and path.is_relative_to(templates.resolve()):
+            return False
         return not any(part.startswith("provision-guard-") for part in path.parts)
 
     def _restored(self, old: Record, replacements: Sequence[tuple[str, str]]) -> Baseline:

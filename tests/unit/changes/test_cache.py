@@ -18,6 +18,7 @@ from provision.runner.catalog import catalog
 from provision.runner.events import Turn
 from provision.runner.options import RunOptions
 from provision.runner.run import run
+from provision.templating import disk_cache
 from provision.testing.verdict import PlaybookRun
 from tests.unit.changes.records import RUNNING, machine, text
 from tests.unit.runner.local_sessions import LocalSessions
@@ -38,6 +39,7 @@ def entry(tmp_path, monkeypatch):
     names = ("read", "absent", "cache/galaxy/role", "cache/since/state", "provision-guard-0")
     entry = Entry(ClusterStore(root, "since-key"), root / "key")
     paths = [str(tmp_path / name) for name in names]
+    paths.append(str(disk_cache.private_folder() / tmp_path.name))
     entry.write(record(paths=paths, variables=["RELEASE", "UNSET"]))
     return entry
 
@@ -45,6 +47,7 @@ def entry(tmp_path, monkeypatch):
 def test_an_entry_is_used_while_its_inputs_stay(entry, tmp_path):
     for name in ("cache/since/state", "provision-guard-0"):
         (tmp_path / name).write_text("provision's own")
+    (disk_cache.private_folder() / tmp_path.name).touch()
     assert entry.read(record()).machines == entry.read(None).machines == record().machines
 
 
