@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from provision.commands import pipes, worker
-from provision.errors import EXIT_ABORTED, ProvisionError, UsageError
+from provision.errors import EXIT_ABORTED, MachineError, ProvisionError, UsageError
 from provision.interrupts import termination_as_interrupt
 from provision.inventory import substitutes
 from provision.invocation.invocation import Invocation
@@ -131,8 +131,11 @@ def _run_worker(
         raise KeyboardInterrupt
     if finished.result is None:
         lines = [line for line in finished.output.splitlines() if line.strip()]
-        error = BuildFailed("\n".join(f"  {_cut(line)}" for line in _explanation(lines)))
-        error.exit_code = max(finished.exit_code, 1)
+        explanation = "\n".join(f"  {_cut(line)}" for line in _explanation(lines))
+        if finished.exit_code < 0:  # That says nothing about the project.
+            raise MachineError(f"signal {-finished.exit_code} has ended the build of the machines")
+        error = BuildFailed(explanation)
+        error.exit_code = finished.exit_code
         raise error
     return finished.result
 

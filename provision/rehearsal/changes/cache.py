@@ -123,12 +123,14 @@ class Entry:
         whole_file.write(self._stamps, json.dumps(stamps))
 
     def _is_input(self, path: Path) -> bool:
-        """Return false for provision's own state, compiled templates and guard, which runs touch."""
+        """Return false for provision's state, compiled templates and guard, which runs touch."""
         cache = self.store.root.parent.resolve()
         if path.is_relative_to(cache):
             return path.is_relative_to(cache / "galaxy") or path.name == "rehearsal-seed"
-        if (templates := disk_cache.private_folder()) and path.is_relative_to(templates.resolve()):
-            return False
+        with suppress(OSError):
+            templates = disk_cache.private_folder()
+            if templates and path.is_relative_to(templates.resolve()):
+                return False
         return not any(part.startswith("provision-guard-") for part in path.parts)
 
     def _restored(self, old: Record, replacements: Sequence[tuple[str, str]]) -> Baseline:

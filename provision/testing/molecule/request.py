@@ -136,9 +136,10 @@ def _limit_of_platforms(scenario: Scenario, options: TrialOptions) -> str | None
     is_selection = patterns and {platform.name for platform in scenario.platforms} >= {*patterns}
     names = [name for pattern, name in exclusions.items() if pattern not in patterns]
     if names and not (is_selection or options.up.release):
+        reasons = "".join(f"\n  {note}" for note in scenario.notes if note.startswith("cannot use"))
         raise UsageError(
             f"the scenario cannot be tested on {grouping.names(names)}, because there is no image "
-            "for it, and Debian cannot stand for its system",
+            f"for it, and Debian cannot stand for its system{reasons}",
             hint="pull its image, or test the other platforms with "
             f"`--limit {shlex.quote(','.join(exclusions))}`",
         )

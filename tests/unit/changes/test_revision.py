@@ -238,3 +238,12 @@ def test_a_submodule_that_is_new_or_not_checked_out_stays_out_of_the_revision(tm
     git("submodule", "--quiet", "deinit", "role")
     Revision.find("HEAD").unpack(tree := tmp_path / "unpacked/shop")
     assert not (tree / "role/site.yml").exists()
+
+
+def test_a_killed_build_is_not_blamed_on_the_revision(monkeypatch, capsys):
+    monkeypatch.setattr(worker, "call", lambda *_, **__: worker.Finished(None, -9))
+    write({"site.yml": "- hosts: all", "hosts": "web"})
+    options = ["-i", "hosts", "--since", "HEAD", "--no-leftovers", "--keep-on-failure"]
+    assert run(["rehearse", "site.yml", *options]) == 1
+    errors = capsys.readouterr().err
+    assert "signal 9 has ended the build" in errors and "HEAD fails" not in errors

@@ -12,6 +12,7 @@ import yaml
 
 from provision.inventory import Vault
 from tests.compat import ansible_venv
+from tests.integration.cluster.rehearsal.random_projects import git
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(600)]
 
@@ -57,11 +58,17 @@ def test_the_job_of_init_passes_with_substitutes_and_a_required_role(tmp_path):
 
     run("provision", "init", "shop", "--with", "gitlab")
     job = yaml.safe_load((tmp_path / "shop/.gitlab-ci.yml").read_text())["variables"]
-    environment |= job
+    git(tmp_path / "shop", "init", "--quiet")
+    git(tmp_path / "shop", "add", ".")
+    git(tmp_path / "shop", "commit", "--message=base")
+    (tmp_path / "shop/group_vars/all/vars.yml").write_text("db_password: x{{ vault_db_password }}")
+    assert job["PROVISION_SINCE"] == "$CI_MERGE_REQUEST_DIFF_BASE_SHA"
+    environment |= job | {"PROVISION_SINCE": "HEAD"}
     try:
         output = run(SCRIPT, "test", job["PROVISION_PLAY"])
         content = run("provision", "run", "web", "-a", "cat /etc/db-password /etc/tls.key")
     finally:
         run(SCRIPT, "clean")
     assert "replace the secrets in files/tls.key, group_vars/all/vault.yml" in output
-    assert "substitute1substitute for tls.key" in content
+    assert "## Passed: 1 change on 1 host" in (tmp_path / "shop/reports/changes.md").read_text()
+    assert "xsubstitute1substitute for tls.key" in content

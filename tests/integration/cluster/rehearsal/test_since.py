@@ -305,7 +305,10 @@ def test_a_swarm_and_a_consul_of_the_playbook_are_measured_and_checked(repositor
     baked = provision("image", "bake", "-e", json.dumps(SOFTWARE), folder=repository.folder).stdout
     image = re.search(r"provision-baked:[\w-]+", baked)[0]
     consul = unit("agent", "consul agent -dev -hcl disable_update_check=true")
-    swarm = "systemctl start docker; docker node ls || docker swarm init --advertise-addr eth0"
+    swarm = """docker node ls && exit
+        rm -rf /etc/docker/daemon.json /etc/systemd/system/docker.service.d
+        systemctl daemon-reload; systemctl reset-failed; systemctl restart docker
+        docker swarm init --advertise-addr eth0 || { journalctl -u docker -n 9 >&2; false; }"""
     basics = (*consul, {"shell": swarm}, {"wait_for": {"port": 8500}})
     repository.tasks(*basics)
     repository.commit()
