@@ -308,7 +308,7 @@ def test_a_swarm_and_a_consul_of_the_playbook_are_measured_and_checked(repositor
     swarm = """docker node ls && exit
         rm -rf /etc/docker/daemon.json /etc/systemd/system/docker.service.d
         systemctl daemon-reload; systemctl reset-failed; systemctl restart docker
-        docker swarm init --advertise-addr eth0 || { journalctl -u docker -n 9 >&2; false; }"""
+        docker swarm init --advertise-addr {{ ansible_host }}"""
     basics = (*consul, {"shell": swarm}, {"wait_for": {"port": 8500}})
     repository.tasks(*basics)
     repository.commit()
