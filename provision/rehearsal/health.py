@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from provision import grouping
 from provision.access.view import Node
 from provision.agent.record import health
-from provision.agent.record.health import DOWN, FAILED, STARTING, Suspect
+from provision.agent.record.health import DOWN, FAILED, STARTING, UNTRIED, Suspect
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, ProvisionError
 from provision.printing import echo
@@ -78,6 +78,8 @@ class Watch:
         is_late, is_over = elapsed - self._last_start >= PATIENCE, elapsed >= LONGEST_START
         earlier, self.broken, self.awaited = self.broken, {}, {}
         for key, suspect in suspects.items():
+            if suspect.state == UNTRIED and elapsed >= PATIENCE:
+                continue
             has_crashed = suspect.crash != self._crashes.get(key, suspect.crash)
             self._crashes[key] = suspect.crash
             is_down = suspect.state == DOWN or has_crashed or key in earlier

@@ -17,6 +17,8 @@ Row = Mapping[str, Any]
 
 FAILED, DOWN, STARTING, YOUNG = "failed", "down", "starting", "young"
 """It stays broken, it may recover, it has yet to start, or it has only just started."""
+UNTRIED = "untried"
+"""A check of Consul is critical until its first run, which may take as long as its interval."""
 
 FIRST_SECONDS, SECONDS_AFTER_CRASH = 3.0, 10.0
 """How long a program has to run until it counts as working."""
@@ -172,11 +174,12 @@ def _of_consul() -> Iterator[Suspect]:
     if not reading.consul("/v1/status/leader"):
         yield Suspect("Consul", "leader", DOWN, "Consul has no leader")
         return
-    for check in reading.consul("/v1/health/state/critical"):
-        if check["Output"]:  # Each check is critical until its first run.
+    # The catalog gets the output of a check only minutes later.
+    for check in reading.consul("/v1/agent/checks").values():
+        if check["Status"] == "critical":
             name = "{} of {}".format(check["ServiceName"] or check["Name"], check["Node"])
             text = "Consul check {} fails ({})".format(name, check["Output"].strip()[:200])
-            yield Suspect("Consul", name, DOWN, text)
+            yield Suspect("Consul", name, DOWN if check["Output"] else UNTRIED, text)
 
 
 def last_lines(kind: str, name: str) -> List[str]:

@@ -175,3 +175,8 @@ def test_the_cause_of_a_crash_is_not_displaced_by_its_repetitions():
     crash = "Started a.service.\nno port\na.service: Failed with result 'exit-code'.\n"
     assert health.telling_lines("first\n" + crash * 20) == ["first", "no port"]
     assert health.telling_lines("\n".join(map(str, range(12)))) == list(map(str, range(2, 12)))
+
+
+def test_a_check_of_consul_gets_some_time_for_its_first_run_and_never_fails_without_one():
+    assert watch((PATIENCE - 1, {"a": health.UNTRIED})) == ("", "a")
+    assert watch((PATIENCE, {"a": health.UNTRIED})) == ("", "")
