@@ -49,7 +49,7 @@ def install(
     folder, shown = cache_directory() / "galaxy" / key, os.path.relpath(file)
     folder.parent.mkdir(mode=0o700, exist_ok=True)  # A source's URL may contain a token.
     with file_lock(folder.with_suffix(".lock"), lambda holder: None):
-        if (folder / "complete").exists():
+        if is_complete(folder):
             return folder
         _prepare(folder)
         problem = f"ansible-galaxy is missing: {install_command('ansible')}"
@@ -63,6 +63,11 @@ def install(
     warning = f"cannot install the requirements in {shown}, so the test uses what is installed"
     inform(Notice.warning(f"{warning}: {problem}"))
     return folder
+
+
+def is_complete(folder: Path) -> bool:
+    """Return whether a result of ``install`` has all its requirements."""
+    return (folder / "complete").exists()
 
 
 def path_variables(roles: Sequence[Path], collections: Sequence[Path]) -> dict[str, str]:

@@ -24,6 +24,7 @@ from provision.playbook.collections import DEFAULT_PATH, Collections
 from provision.printing import inform
 
 _KINDS = ("roles", "collections")
+_COLLECTION_NAME = re.compile(r"\w+\.\w+")
 _RELEASE = re.compile(r"v?\d+(\.\d+)+")
 
 
@@ -56,7 +57,9 @@ def of_project(
     installed, files = Collections(existing), project_requirements(base)
     before: list[Path] = []
     after: list[Path] = []
-    for file in (file for file in files if file.resolve() not in done):
+    for file in files:
+        if file.resolve() in done:
+            continue
         missing: list[_Requirement] = []
         outdated: list[_Requirement] = []
         for requirement in _read(file):
@@ -68,13 +71,26 @@ def of_project(
         # The dependencies of a missing role must not hide the project's own roles.
         for caches, wanted in ((after, missing), (before, outdated)):
             if wanted:
-                content = {kind: [r.entry for r in wanted if r.kind == kind] for kind in _KINDS}
-                root = Path.cwd()
-                caches.append(galaxy_cache.install(file, content, root, existing, is_shared=True))
+                caches.append(_install(file, wanted, existing))
     roles = [*(c / "roles" for c in before), *roles, *(c / "roles" for c in after)]
     collections = [*before, *after, *collections]
     require_versions(files, base, roles, collections)
     return galaxy_cache.path_variables(roles, collections) if before or after else {}
+
+
+def _install(file: Path, wanted: Sequence[_Requirement], existing: Sequence[Path]) -> Path:
+    """Return the cache's folder. Raises UsageError if an installed copy could stand in unseen."""
+    content = {kind: [own.entry for own in wanted if own.kind == kind] for kind in _KINDS}
+    folder = galaxy_cache.install(file, content, Path.cwd(), existing, is_shared=True)
+    names = [own.name for own in wanted if own.kind == "collections"]
+    has_unknown_name = not all(map(_COLLECTION_NAME.fullmatch, names))
+    if has_unknown_name and not galaxy_cache.is_complete(folder):
+        raise UsageError(
+            f"cannot install the collections that {os.path.relpath(file)} names by a URL or a "
+            "path, so the playbook could get other versions",
+            hint="correct the cause in the warning above, or remove these entries",
+        )
+    return folder
 
 
 def require_versions(
@@ -162,7 +178,7 @@ def _find(
 ) -> Path | None:
     name = requirement.name
     if requirement.kind == "collections":  # The name of one from a URL or a path is not known.
-        return installed.find(name) if re.fullmatch(r"\w+\.\w+", name) else None
+        return installed.find(name) if _COLLECTION_NAME.fullmatch(name) else None
     folders = [folder / name for folder in roles if name]
     folders += [base / name] if name and is_role(base / name) else []
     return next(filter(os.path.isdir, folders), None)

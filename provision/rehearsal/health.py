@@ -83,8 +83,11 @@ class Watch:
             has_crashed = suspect.crash != self._crashes.get(key, suspect.crash)
             self._crashes[key] = suspect.crash
             is_down = suspect.state == DOWN or has_crashed or key in earlier
-            is_broken = suspect.state == FAILED or is_over or (is_late and is_down)
-            (self.broken if is_broken else self.awaited)[key] = suspect
+            has_no_time_left = is_over or (is_late and is_down)
+            if suspect.state == FAILED or has_no_time_left:
+                self.broken[key] = suspect
+            else:
+                self.awaited[key] = suspect
 
 
 def problems(

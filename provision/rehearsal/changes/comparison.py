@@ -60,7 +60,9 @@ def section_changes(sides: Sides) -> list[Change]:
     special = {"package": _packages, "unit": _units, "port": _ports, "firewall rule": _rules}
     changes: list[Change] = []
     unread = {*sides.old.unread, *sides.new.unread}
-    for kind in (k for k in {**sides.old.sections, **sides.new.sections} if k not in unread):
+    for kind in {**sides.old.sections, **sides.new.sections}:
+        if kind in unread:
+            continue
         old, new = sides.old.sections.get(kind, {}), sides.new.sections.get(kind, {})
         if not sides.is_same_machine:
             old, new = _without_own_values(kind, old), _without_own_values(kind, new)

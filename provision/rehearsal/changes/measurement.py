@@ -102,7 +102,8 @@ class Measurement(Witness):
         outcomes = [outcome for task in tasks_of(run) for outcome in task.outcomes]
         for outcome in outcomes:
             outcome.diff = ()  # It may be that of a private file, and the report has its own.
-        if failures := [outcome for outcome in outcomes if outcome.status is Status.FAILED]:
+        failures = [outcome for outcome in outcomes if outcome.status is Status.FAILED]
+        if failures:
             screen = self._screen()
             for outcome in failures:
                 outcome.message = "\n".join(map(screen.line, outcome.message.splitlines()))
@@ -161,13 +162,13 @@ class Measurement(Witness):
         lines = verdict.message.splitlines()
         if isinstance(verdict, Unhealthy):  # The report has a section for the rest.
             return replace(self._report, has_passed=False, reason=lines[0])
-        if verdict.exit_code == stages.EXIT_FAILED:
+        if verdict.exit_code == stages.EXIT_FAILED and self._knows_secrets:
             lines += self._messages_of_failed_tasks()
         return replace(self._report, has_passed=False, reason=self.screened("\n".join(lines)))
 
     def _messages_of_failed_tasks(self) -> Iterator[str]:
         tasks = (task for run in self.runs for task in tasks_of(run))
-        outcomes = (o for task in tasks for o in task.outcomes if o.failed and self._knows_secrets)
+        outcomes = (outcome for task in tasks for outcome in task.outcomes if outcome.failed)
         for message in dict.fromkeys(outcome.message for outcome in outcomes):
             yield from (f"    {line}" for line in message.splitlines()[:_MESSAGE_LINES])
 

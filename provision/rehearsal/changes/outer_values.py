@@ -43,8 +43,9 @@ class OuterValues:
         is_external = inputs.is_external(question)
         if is_external or question.source in _FILE_LOOKUPS:
             is_named = is_external and names_secret(f"{question.source} {question.terms}")
-            for value in (value for value in question.answers if isinstance(value, str)):
-                self._add(value, has_secret_name=is_named)
+            for value in question.answers:
+                if isinstance(value, str):
+                    self._add(value, has_secret_name=is_named)
 
     def add_opened(self, paths: set[str]) -> None:
         """Add the variables of the checkout's ignored files that a run has opened since."""
@@ -60,9 +61,11 @@ class OuterValues:
                     self.add_variables(load_yaml(Path(path)))
 
     def _add(self, value: str, *, has_secret_name: bool) -> None:
-        is_secret = has_secret_name or not self._screen.covers(value)
+        is_template = "{{" in value
         is_path = value.startswith("/") and Path(value).exists()
-        if not (value and is_secret) or is_path or value in self._public_values or "{{" in value:
+        if not value or is_template or is_path or value in self._public_values:
+            return
+        if not has_secret_name and self._screen.covers(value):
             return
         if has_secret_name or (private_values.is_distinctive(value) and not value.isalpha()):
             private_values.add_answer(value)  # The playbook's output hides it too.

@@ -71,7 +71,8 @@ class Revision:
         repinned = self._repinned(target)
         shared = (self.root / name for name in self._shared())
         paths = [part for path in shared for part in _without(path, _installed(path, repinned))]
-        for path in (*paths, *(path for path in named if path.is_relative_to(self.root))):
+        paths += [path for path in named if path.is_relative_to(self.root)]
+        for path in paths:
             link = target / path.relative_to(self.root)
             if not os.path.lexists(link) and link.parent.resolve().is_relative_to(target.resolve()):
                 link.parent.mkdir(parents=True, exist_ok=True)

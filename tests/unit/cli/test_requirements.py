@@ -114,6 +114,12 @@ def test_the_required_version_comes_before_an_installed_one(entry, installed):
     assert "from the archive" in (first / "acme.motd/tasks/main.yml").read_text()
 
 
+def test_a_collection_from_a_url_that_cannot_be_installed_is_refused():
+    write("requirements.yml", "collections: [{name: 'git+file:///lost.git', version: v1}]")
+    with pytest.raises(UsageError, match="names by a URL or a path"):
+        provide()
+
+
 def test_another_version_beside_the_playbook_is_refused(entry):
     write("roles/acme.motd/meta/.galaxy_install_info", "version: 1.0.0")
     write("requirements.yml", json.dumps([entry | {"version": "2.0.0"}]))
