@@ -11,7 +11,7 @@ from provision.cli.operation import gated_with_own_check, open_cluster
 from provision.cli.output import progress, table
 from provision.terminal import quantity
 lazy from provision.cluster.connections.engines import engine_errors, manager_of
-lazy from provision.cluster.steps.caller import changed, current
+lazy from provision.cluster.steps.caller import current, diverting
 lazy from provision.stacks.commands import prune, roll_back
 lazy from provision.stacks.docker_client import run_in_service
 lazy from provision.stacks.releases import KEPT, History
@@ -47,7 +47,7 @@ accept_losses_option = click.option(
 def naming_cluster(ctx: click.Context) -> AbstractContextManager[None]:
     """Add --cluster to the commands in the block's lines of progress."""
     with_cluster = settings(ctx).with_cluster
-    return changed(progress=lambda node, line: progress(node, with_cluster(line)))
+    return diverting(lambda node, line: progress(node, with_cluster(line)))
 
 
 @click.command("releases")

@@ -19,7 +19,7 @@ from provision.printing import heading
 lazy from provision.cluster.commands.drills.drill import Drill, Moment, Report
 lazy from provision.cluster.commands.drills.run import DRILLS, Observer, run_drills
 lazy from provision.cluster.nodes.data.last_backup import without
-lazy from provision.cluster.steps.caller import changed, current
+lazy from provision.cluster.steps.caller import changed, current, diverting
 lazy from provision.data.drill import drill_restore
 lazy from provision.data.rebuilding import START_TIMEOUT
 lazy from provision.report.record import CheckRecord, CommandRecord, DrillRecord
@@ -112,7 +112,7 @@ def command(
         reports = [_restore(ctx, observer, is_quiet=is_json_output, **restore)]
     else:
         common = settings(ctx)
-        with changed(progress=lambda machine, line: click.echo(line, err=True)):
+        with diverting(lambda machine, line: click.echo(line, err=True)):
             reports = run_drills(
                 common.workspace, common.cluster, drills, node=node, observer=observer
             )

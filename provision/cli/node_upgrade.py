@@ -1,6 +1,6 @@
 """provision node upgrade: update the operating system of nodes."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -9,6 +9,7 @@ import click
 from provision.cli.context import complete_nodes, settings
 from provision.cli.operation import delete_volumes_option, gated, yes_option
 from provision.errors import EXIT_ABORTED, UsageError
+from provision.invocation.environment import Environment
 from provision.invocation.invocation import Invocation
 lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.commands.node import OwnPlaybook, upgrade
@@ -69,8 +70,15 @@ def _hosts(common: Invocation, file: Path, cluster: Cluster, names: Sequence[str
     return selected
 
 
-def _play(common: Invocation, file: Path, cluster: Cluster, name: str) -> int:
-    request = PlayRequest(playbooks=(file,), sources=(str(cluster.store.inventory),), limit=name)
+def _play(
+    common: Invocation, file: Path, cluster: Cluster, name: str, variables: Mapping[str, str]
+) -> int:
+    request = PlayRequest(
+        playbooks=(file,),
+        sources=(str(cluster.store.inventory),),
+        limit=name,
+        environment=Environment(variables=variables),
+    )
     exit_code = play(request, common).exit_code
     if exit_code == EXIT_ABORTED:
         raise KeyboardInterrupt

@@ -15,6 +15,7 @@ lazy from provision.cluster.cluster import Cluster
 lazy from provision.cluster.steps.caller import Caller, DryRunFinished, calling, showing
 lazy from provision.cluster.steps.consent import Consent
 lazy from provision.cluster.steps.operation import SwarmOperation
+lazy from provision.report.command_output import Lines
 
 delete_volumes_option = click.option(
     "--delete-volumes",
@@ -56,7 +57,7 @@ def _with_caller(function: Callable[..., Any], *, reports_dry_run: bool) -> Call
             command=ctx.command_path,
             reports_dry_run=reports_dry_run,
             open_output=settings(ctx).open_output,
-            progress=progress,
+            output=Lines(progress),
         )
         try:
             with calling(caller):

@@ -22,7 +22,7 @@ from provision.cluster.connections import node_ssh
 from provision.cluster.executor.execution import Execution, execute
 from provision.cluster.model.request import apply
 from provision.cluster.servers import ShownServers
-from provision.cluster.steps.caller import Caller, calling, changed, current, showing
+from provision.cluster.steps.caller import Caller, calling, current, diverting, showing
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.steps.step import Step, Wrapper
 from provision.data import copied_settings, drill_cluster
@@ -37,6 +37,7 @@ from provision.machines.docker.isolation import Isolation
 from provision.machines.docker.network import unused_subnets
 from provision.machines.store import ClusterStore
 from provision.notices import Notice
+from provision.report.command_output import Lines
 from provision.report.record import Measurement
 from provision.terminal import clean
 
@@ -96,11 +97,11 @@ def drill_restore(
     root, saved = workspace / FOLDER, SavedCluster(_ignoring(backup, ignored))
     drill = _Drill(saved, timeout, variables or {}, on_moment)
     if current().check:
-        with changed(progress=lambda machine, line: None):
+        with diverting():
             execute(root, "drill-copy", drill.plan, has_phases=False)
     # The copy belongs to no project, and its removal needs no consent.
     with (
-        calling(Caller(output=current().output)),
+        calling(Caller(output=Lines(outer=current().output, has_events=False))),
         throwaway(root, lambda copy: drill.note(f"remove {copy}"), kind="drill") as cluster,
     ):
         drill.run(cluster.store)

@@ -2,7 +2,9 @@
 
 import threading
 import time
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Self, TextIO
 
@@ -23,7 +25,24 @@ _RESULT_VERBOSITY = {0: 0, 1: 0, 2: 1}
 """The verbosity of playbook results for each number of -v options. One -v shows the tasks."""
 
 
-class CommandOutput:
+class Output(ABC):
+    """Gets the lines of a block of code, and the events of its playbooks."""
+
+    @property
+    @abstractmethod
+    def command(self) -> CommandOutput:
+        """Return the output of the whole command, which has the headings and the phases."""
+
+    @abstractmethod
+    def progress(self, machine: str, line: str) -> None:
+        """Show a line. ``machine`` is "" if it concerns the whole cluster."""
+
+    @abstractmethod
+    def __call__(self, event: Event) -> None:
+        """Show an event of a playbook."""
+
+
+class CommandOutput(Output):
     """The output of one command. Several threads may write to it.
 
     It subscribes to the events of playbooks: a play that runs outside of a phase is shown as a
@@ -56,6 +75,10 @@ class CommandOutput:
         self._play: PhaseOutput | None = None
         self._lock = threading.RLock()
 
+    @property
+    def command(self) -> CommandOutput:
+        return self
+
     def show_on(self, screen: Screen) -> None:
         """Write to a screen from now on. Without a screen nothing is shown."""
         self._screen = screen
@@ -75,7 +98,6 @@ class CommandOutput:
         return phase
 
     def progress(self, machine: str, line: str) -> None:
-        """Write a line. ``machine`` is "" if it concerns the whole cluster."""
         notice = as_notice(line)
         if notice is None:
             self._write([_progress_line(machine, line)])
@@ -164,7 +186,31 @@ class CommandOutput:
             self._screen.write(lines)
 
 
-class PhaseOutput:
+@dataclass(frozen=True, slots=True)
+class Lines(Output):
+    """Gives lines to a function, and leaves everything else to another output.
+
+    Parameters:
+        has_events: whether that output also gets the events of playbooks.
+    """
+
+    show: Callable[[str, str], None] = lambda machine, line: None
+    outer: Output = field(default_factory=CommandOutput)
+    has_events: bool = True
+
+    @property
+    def command(self) -> CommandOutput:
+        return self.outer.command
+
+    def progress(self, machine: str, line: str) -> None:
+        self.show(machine, line)
+
+    def __call__(self, event: Event) -> None:
+        if self.has_events:
+            self.outer(event)
+
+
+class PhaseOutput(Output):
     """The output of one phase. It subscribes to the events of the playbooks that the phase runs.
 
     Attributes:
@@ -203,6 +249,10 @@ class PhaseOutput:
         self._changes: dict[str, list[str]] = {}
         self._list_changes = list_changes
 
+    @property
+    def command(self) -> CommandOutput:
+        return self._output
+
     def __enter__(self) -> Self:
         return self
 
@@ -212,7 +262,6 @@ class PhaseOutput:
         self.end(failed=error is not None)
 
     def progress(self, machine: str, line: str) -> None:
-        """Show progress. ``machine`` is "" if it concerns the whole cluster."""
         if notice := as_notice(line):
             notice = self._output.completed(machine, notice)
             self._output.keep(notice)

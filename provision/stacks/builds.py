@@ -202,9 +202,9 @@ def _lacks_frontend(engine: Engine, build: Build) -> bool:
 def _run_buildkit(cluster: Cluster, node: str, engine: Engine, build: Build, name: str) -> None:
     if shutil.which("docker") and not engine.host.startswith("ssh://"):
         plugins = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker", "cli-plugins")
-        with _without_logins():
-            Path(os.environ["DOCKER_CONFIG"], plugins.name).symlink_to(plugins.absolute())
-            variables = client_environment(ClusterMachine(cluster, node), engine.host) | _BUILDKIT
+        given = client_environment(ClusterMachine(cluster, node), engine.host) | _BUILDKIT
+        with _without_logins(given) as variables:
+            Path(variables["DOCKER_CONFIG"], plugins.name).symlink_to(plugins.absolute())
             for variable in ("BUILDX_BUILDER", "DOCKER_DEFAULT_PLATFORM"):
                 variables.pop(variable, None)
             # With a lasting identity, buildx sends only the files that have changed.
@@ -294,8 +294,8 @@ def _run_classic(engine: Engine, node: str, build: Build, name: str) -> None:
         "pull": build.pull,
         "rm": True,
     }
-    with _build_errors(node, build), _without_logins():
-        build_on_engine(engine, name, options)
+    with _build_errors(node, build):
+        build_on_engine(engine, name, options, sends_logins=False)
 
 
 @contextmanager
@@ -313,16 +313,10 @@ def _build_errors(node: str, build: Build) -> Iterator[None]:
 
 
 @contextmanager
-def _without_logins() -> Iterator[None]:
+def _without_logins(variables: Mapping[str, str]) -> Iterator[dict[str, str]]:
     """Hide the user's registry credentials, which a build would all send to the manager."""
-    names = ("DOCKER_CONFIG", "DOCKER_AUTH_CONFIG")
     with tempfile.TemporaryDirectory() as folder:
         # Without any entry, docker would turn to the system's keychain.
         Path(folder, "config.json").write_text('{"auths": {"none.invalid": {}}}', encoding="ascii")
-        previous = {name: os.environ.pop(name) for name in names if name in os.environ}
-        os.environ["DOCKER_CONFIG"] = folder
-        try:
-            yield
-        finally:
-            del os.environ["DOCKER_CONFIG"]
-            os.environ.update(previous)
+        kept = {name: value for name, value in variables.items() if name != "DOCKER_AUTH_CONFIG"}
+        yield kept | {"DOCKER_CONFIG": folder}

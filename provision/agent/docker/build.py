@@ -21,11 +21,12 @@ from provision.agent.task import ModuleFailed
 _WILDCARDS = re.compile(r"\*\*/|\*\*|\*|\?|\[[^\]]*\]|\\.|[^*?\[\\]+|.", re.DOTALL)
 
 
-def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
+def build(engine: Engine, name: str, options: Dict[str, Any], sends_logins: bool = True) -> None:
     """Build an image and give it a name.
 
     Parameters:
         options: the parameter ``build`` of the module docker_image.
+        sends_logins: whether the Engine gets all of the user's logins, to pull base images.
 
     Raises:
         ModuleFailed: the folder cannot be read, or the build failed.
@@ -56,7 +57,8 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
         except OSError as error:
             raise ModuleFailed(f"cannot read {options['path']}: {error.strerror}") from None
         context.seek(0)
-        headers = {"Content-Type": "application/x-tar", **build_login_header()}
+        logins = build_login_header() if sends_logins else {}
+        headers = {"Content-Type": "application/x-tar", **logins}
         read_progress(engine.waiting().request("POST", "/build", query, context, headers))
 
 

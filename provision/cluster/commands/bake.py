@@ -220,7 +220,7 @@ def bake(
     engine = Engine(options)
     software = software_variables(variables)
     base = NodeImages(engine, options.get("image-source", "auto")).ensure(
-        release, current().progress
+        release, current().output.progress
     )
     prefix = f"{baked_image.BAKED_REPOSITORY}:{release}-"
     if record:
@@ -357,7 +357,7 @@ def _install(cluster: Cluster, variables: Mapping[str, Any], roles: Mapping[str,
     docker_tls.ensure(cluster)
     variables = {**variables, "docker_start": False}
     run_playbooks(
-        cluster, ["install"], subscribers=current().subscribers, variables=variables, roles=roles
+        cluster, ["install"], subscribers=[current().output], variables=variables, roles=roles
     )
 
 

@@ -12,7 +12,7 @@ from typing import Protocol
 from provision.access.view import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.change import change_cluster
-from provision.cluster.executor.lock import awaiting_children
+from provision.cluster.executor.lock import variables_for_children
 from provision.cluster.model.changes import Effect
 from provision.cluster.nodes import upgrade_plan
 from provision.cluster.nodes.membership import observe_membership
@@ -138,12 +138,13 @@ class OwnPlaybook:
 
     Parameters:
         select: checks it, and returns the named nodes, or else all for which it has a play.
-        play: runs it on the node with a name, and returns the exit code of `provision play`.
+        play: runs it on the node with a name, with more variables in the environment, and returns
+            the exit code of `provision play`.
     """
 
     file: Path
     select: Callable[[Cluster, Sequence[str]], list[str]]
-    play: Callable[[Cluster, str], int]
+    play: Callable[[Cluster, str, Mapping[str, str]], int]
 
 
 def upgrade(store: ClusterStore, nodes: Sequence[str], playbook: OwnPlaybook | None) -> list[str]:
@@ -181,8 +182,7 @@ def upgrade(store: ClusterStore, nodes: Sequence[str], playbook: OwnPlaybook | N
 
 
 def _play(playbook: OwnPlaybook, cluster: Cluster, name: str) -> int:
-    with awaiting_children():
-        return playbook.play(cluster, name)
+    return playbook.play(cluster, name, variables_for_children())
 
 
 def _change(store: ClusterStore, node: str, steps: Callable[[Operation, str], NodesPlan]) -> None:

@@ -150,7 +150,7 @@ class AwaitCluster(Step[Operation]):
     def run(self, operation: Operation, /) -> Started:
         if not operation.cluster.declaration.nodes:
             return Started(self.started)
-        with current().output.phase("Health") as phase, operation.shown_in(phase) as inside:
+        with current().output.command.phase("Health") as phase, operation.shown_in(phase) as inside:
             ownership.require_owner(operation.cluster, operation.sessions)
             next_step = _wait_until_healthy(inside, phase, self.timeout)
         return Started(self.started, next_step)

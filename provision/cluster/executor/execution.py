@@ -19,7 +19,7 @@ from provision.cluster.executor.cluster_lock import ClusterLock, Managers, NoMan
 from provision.cluster.model.changes import Effect
 from provision.cluster.project.project_roles import copies_for
 from provision.cluster.steps import late_lock, ownership
-from provision.cluster.steps.caller import changed, current, showing
+from provision.cluster.steps.caller import current, diverting, showing
 from provision.cluster.steps.consent import Consent
 from provision.cluster.steps.operation import Operation, convert_no_answer
 from provision.cluster.steps.phases import Phase, Phases
@@ -146,7 +146,7 @@ class Execution:
         self.cleanup = cleanup
         self.steps: Sequence[Step[Any]] = ()
         self.phases = Phases()
-        self._progress, self._notes = current().progress, set[tuple[str, str]]()
+        self._progress, self._notes = current().output.progress, set[tuple[str, str]]()
         self.observed_at = 0.0
         self._is_planning = False
         self._marks: Survey | None = None  # None until a plan has checked the owner.
@@ -230,7 +230,7 @@ class Execution:
         self._marks = None
         self.observed_at = time.monotonic()
         try:
-            with changed(progress=self._show):
+            with diverting(self._show):
                 plan = planner(self)
         finally:
             self._is_planning = False

@@ -177,17 +177,9 @@ class Lock:
         self._call("release", holder)
 
 
-@contextmanager
-def awaiting_children() -> Iterator[None]:
-    """Make programs that start in the block fail instead of waiting for this process's lock."""
-    previous = os.environ.get(_PARENT)
-    os.environ[_PARENT] = f"{os.getpid()}@{socket.gethostname()}"
-    try:
-        yield
-    finally:
-        del os.environ[_PARENT]
-        if previous:
-            os.environ[_PARENT] = previous
+def variables_for_children() -> dict[str, str]:
+    """Return what makes a program fail instead of waiting for this process's lock."""
+    return {_PARENT: f"{os.getpid()}@{socket.gethostname()}"}
 
 
 @contextmanager

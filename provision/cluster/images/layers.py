@@ -23,7 +23,7 @@ from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images import oci
 from provision.cluster.images.push import Pushed, has_images, push
 from provision.cluster.images.source import ImageSource
-from provision.cluster.steps.caller import changed
+from provision.cluster.steps.caller import diverting
 from provision.errors import MachineError, TaskFailed
 
 _MAX_COMPARED_IMAGES = 30
@@ -62,7 +62,7 @@ def push_missing_layers(
             progress(f"{node or name}: {line}")
 
         progress(f"sending {name} to {', '.join(nodes)}: {count} of {len(layers)} layers")
-        with changed(progress=show):
+        with diverting(show):
             return push(cluster, archive, nodes, force=True)
 
     results: dict[str, Pushed] = {}

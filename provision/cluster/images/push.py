@@ -230,7 +230,7 @@ def _mark(cluster: Cluster, source: ImageSource, result: Pushed, used: set[str])
 def _send(source: ImageSource, targets: Sequence[tuple[str, Engine]]) -> list[Pushed]:
     pipes = [Pipe() for _ in targets]
     fanout = Fanout(pipes)
-    finished, progress = threading.Event(), current().progress
+    finished, progress = threading.Event(), current().output.progress
     reporter = threading.Thread(
         target=_show_progress, args=(fanout, source.size, finished, progress), daemon=True
     )

@@ -63,7 +63,7 @@ def prepare(cluster: Cluster, specs: Sequence[MachineSpec]) -> None:
     previous = Cluster.from_state(cluster.store, previous_state) if previous_state else None
     cluster.save()
     try:
-        cluster.driver.prepare(cluster.spec, specs, current().progress)
+        cluster.driver.prepare(cluster.spec, specs, current().output.progress)
     except ProvisionError as error:
         if previous is not None:
             previous.save()
@@ -94,7 +94,9 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec]) -> list[str]:
 
     def create(name: str) -> None:
         try:
-            endpoint = cluster.driver.create(cluster.spec, specs_by_name[name], current().progress)
+            endpoint = cluster.driver.create(
+                cluster.spec, specs_by_name[name], current().output.progress
+            )
         except ProvisionError as error:
             if name in running_names and name in cluster.endpoints:
                 # `machine restart` and `machine rm` find a machine only by its endpoint.

@@ -12,7 +12,7 @@ from provision.cluster.credentials import docker_tls
 from provision.cluster.model.changes import Change
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.steps.caller import changed, progress
+from provision.cluster.steps.caller import diverting, progress
 from provision.cluster.steps.common import AwaitHealthy
 from provision.cluster.steps.operation import PRECHECK_TIMEOUT, Operation
 from provision.cluster.steps.step import Step
@@ -160,7 +160,7 @@ class Resize(Step[Operation]):
         operation.progress(f"{self.node}: shutting down")
         operation.sessions.reset(cluster.target(self.node))
         cluster.driver.stop(cluster.spec, self.node)
-        with changed(progress=lambda machine, line: None):
+        with diverting():
             apply(cluster, [self.node])
         operation.progress(f"{self.node}: starting with its new size")
         cluster.start_machine(self.node)

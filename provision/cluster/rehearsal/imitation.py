@@ -30,7 +30,7 @@ def imitate(cluster: Cluster, sessions: SessionPool) -> None:
         cluster,
         ["rehearsal/imitation"],
         sessions=sessions,
-        subscribers=current().subscribers,
+        subscribers=[current().output],
         limit=list(variables),
         inventory=inventory,
     )

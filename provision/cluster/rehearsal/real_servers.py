@@ -102,7 +102,7 @@ def close(cluster: Cluster, sessions: SessionPool) -> None:
         cluster,
         ["rehearsal/guard"],
         sessions=sessions,
-        subscribers=current().subscribers,
+        subscribers=[current().output],
         limit=list(addresses),
         inventory=inventory,
     )

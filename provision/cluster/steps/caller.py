@@ -2,10 +2,10 @@
 
 The caller applies to a whole block, so a command cannot turn a dry run into a change by forgetting
 to pass an argument on. The workers of a ``ThreadPool`` inherit it. Other threads do not, so hand
-them ``current().progress``.
+them ``current().output``.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
@@ -15,8 +15,7 @@ from typing import Any, Protocol
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.steps.consent import Consent
 from provision.machines.driver import Progress
-from provision.report.command_output import CommandOutput
-from provision.runner.events import Subscriber
+from provision.report.command_output import CommandOutput, Lines, Output
 
 type _OpenOutput = Callable[[], AbstractContextManager[CommandOutput]]
 
@@ -59,9 +58,7 @@ class Caller:
         command: its name without arguments, for those who wait for its lock.
         reports_dry_run: the command goes on after a dry run, and reports the result itself.
             Otherwise, the executor ends it with ``DryRunFinished``.
-        output: shows headings and phases, unless ``open_output`` has yet to open another.
-        progress, subscribers: get lines and the events of playbooks. ``showing`` leads them to
-            the output, and a phase to itself.
+        output: gets all lines and events, until ``showing`` opens another with ``open_output``.
     """
 
     selection: Selection | None = None
@@ -69,14 +66,12 @@ class Caller:
     check: bool = False
     command: str = ""
     reports_dry_run: bool = False
-    output: CommandOutput = field(default_factory=CommandOutput)
+    output: Output = field(default_factory=CommandOutput)
     open_output: _OpenOutput | None = None
-    progress: Progress = lambda machine, line: None
-    subscribers: Sequence[Subscriber] = ()
 
     def narrate(self, line: str) -> None:
         """Show a line about a change, and mark it if this is a dry run."""
-        self.progress("", f"dry run: {line}" if self.check else line)
+        self.output.progress("", f"dry run: {line}" if self.check else line)
 
 
 _current: ContextVar[Caller] = ContextVar("caller")
@@ -88,7 +83,7 @@ def current() -> Caller:
 
 def progress(machine: str, line: str) -> None:
     """Show a line about one machine, or with "" about the cluster."""
-    current().progress(machine, line)
+    current().output.progress(machine, line)
 
 
 @contextmanager
@@ -106,6 +101,11 @@ def changed(**fields: Any) -> AbstractContextManager[None]:
     return calling(replace(current(), check=current().check, **fields))
 
 
+def diverting(show: Progress = lambda machine, line: None) -> AbstractContextManager[None]:
+    """Give lines to a function until the block ends. By default, hide them."""
+    return changed(output=Lines(show, current().output))
+
+
 def consenting(**fields: Any) -> AbstractContextManager[None]:
     """Replace fields of the caller's consent until the block ends."""
     return changed(consent=replace(current().consent, **fields))
@@ -116,7 +116,7 @@ def showing(open_output: _OpenOutput | None = None) -> Iterator[CommandOutput]:
     """Show lines and playbooks in an output, by default the caller's. Inner blocks share it."""
     open_output = open_output or current().open_output
     with (
-        open_output() if open_output else nullcontext(current().output) as output,
-        changed(output=output, open_output=None, progress=output.progress, subscribers=[output]),
+        open_output() if open_output else nullcontext(current().output.command) as output,
+        changed(output=output, open_output=None),
     ):
         yield output

@@ -59,7 +59,9 @@ class Operation:
 
     cluster: Cluster
     sessions: SessionPool
-    progress: Callable[[str], None] = field(default_factory=lambda: partial(current().progress, ""))
+    progress: Callable[[str], None] = field(
+        default_factory=lambda: partial(current().output.progress, "")
+    )
 
     subject: ClassVar[str] = "the cluster"
     """The system that the operation works on, as named in messages."""
@@ -101,7 +103,7 @@ class Operation:
     @contextmanager
     def shown_in(self, phase: PhaseOutput) -> Iterator[Self]:
         """Show lines and playbooks in a phase, and yield this operation for use in the block."""
-        with changed(progress=phase.progress, subscribers=[phase]):
+        with changed(output=phase):
             yield replace(self, progress=partial(phase.progress, ""))
 
     @property
@@ -121,7 +123,7 @@ class Operation:
             self.cluster,
             [playbook],
             sessions=self.sessions,
-            subscribers=current().subscribers,
+            subscribers=[current().output],
             variables=variables,
             limit=limit,
         )

@@ -60,7 +60,7 @@ class Phases(ExitStack):
         return step.run(context)
 
     def _run_in(self, phase: Phase, step: Step[Operation], operation: Operation) -> Any:
-        shown = self._shown or self.enter_context(current().output.phase(phase.title))
+        shown = self._shown or self.enter_context(current().output.command.phase(phase.title))
         self._shown = shown
         with operation.shown_in(shown) as inside:
             value = step.run(inside)

@@ -6,10 +6,11 @@ from contextlib import suppress
 from provision.access.swarm_reader import SwarmReader
 from provision.access.view import Finding, NoAnswer, Node
 from provision.agent.cluster import trial_container as trial
-from provision.cluster.steps.caller import changed
+from provision.cluster.steps.caller import changed, current
 from provision.cluster.steps.operation import Operation
 from provision.errors import MachineError
 from provision.notices import Notice
+from provision.report.command_output import Lines
 from provision.verify.checks.containers import findings_of, try_container
 from provision.verify.checks.network_agents import CutOff, gossip
 from provision.waiting import attempts
@@ -101,7 +102,8 @@ def _failures(operation: Operation, node: Node) -> dict[str, str]:
         failures = try_container(operation.view, node)
         if trial.IMAGE in failures:
             # The next attempt reports the missing image.
-            with suppress(MachineError), changed(subscribers=()):
+            quiet = Lines(current().output.progress, current().output, has_events=False)
+            with suppress(MachineError), changed(output=quiet):
                 operation.play("verify", limit=[node.name])
             failures = try_container(operation.view, node)
     except NoAnswer as error:

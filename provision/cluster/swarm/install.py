@@ -69,7 +69,7 @@ def configure(
         operation.cluster,
         [playbook],
         sessions=operation.sessions,
-        subscribers=[*current().subscribers, *subscribers, outdated],
+        subscribers=[current().output, *subscribers, outdated],
         variables={**(variables or {}), "docker_restart": False, "docker_write_later": may_restart},
         limit=names,
     )

@@ -87,7 +87,15 @@ def test_the_sdk_builds_and_pulls_despite_a_broken_helper(configure, monkeypatch
 
 def test_a_build_on_a_manager_finds_no_login(configure, monkeypatch):
     monkeypatch.setenv("DOCKER_AUTH_CONFIG", json.dumps(auths("variable")))
-    before = dict(os.environ)
-    with builds._without_logins():
+    with builds._without_logins(os.environ) as variables:
+        monkeypatch.setattr(os, "environ", variables)
         assert all_logins() == {}
-    assert dict(os.environ) == before
+
+
+def test_the_classic_builder_of_a_manager_gets_no_login(configure, monkeypatch, tmp_path):
+    monkeypatch.setenv("DOCKER_AUTH_CONFIG", json.dumps(auths("variable")))
+    monkeypatch.setattr("provision.agent.docker.build.read_progress", Mock())
+    engine = Mock()
+    build = Mock(context=tmp_path, dockerfile="Dockerfile", args={}, labels={})
+    builds._run_classic(engine, "node-1", build, "shop:1")
+    assert engine.waiting().request.call_args.args[-1] == {"Content-Type": "application/x-tar"}

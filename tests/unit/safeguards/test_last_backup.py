@@ -14,6 +14,7 @@ from provision.cluster.nodes.data.last_backup import LastBackup, publish, record
 from provision.cluster.steps.caller import Caller, calling
 from provision.cluster.steps.operation import Operation
 from provision.data.restic import Repository, RepositoryError, needs_creation
+from provision.report.command_output import Lines
 from provision.resources import resource
 from provision.verify.checks import monitoring
 
@@ -23,7 +24,7 @@ FILE = "var/lib/provision/last-backup"
 @pytest.fixture
 def operation(lab):
     with (
-        calling(Caller(progress=print)),
+        calling(Caller(output=Lines(print))),
         Operation.open(Path(os.environ["PROVISION_DIR"]), "lab") as operation,
     ):
         yield operation

@@ -10,6 +10,7 @@ from provision.cluster.images.availability import Resolved
 from provision.cluster.images.push import Pushed
 from provision.cluster.images.source import ImageSource
 from provision.cluster.steps.caller import Caller, calling
+from provision.report.command_output import Lines
 from tests.unit.safeguards.test_dry_runs import pack
 from tests.unit.safeguards.test_overlaps import CLUSTER, held
 
@@ -50,7 +51,7 @@ def test_a_dry_run_compares_the_digest_in_the_registry(monkeypatch, digest, outc
     image = {"RepoDigests": ["hub:5000/new@a", "elsewhere/new@b"]}
     monkeypatch.setattr(registry.images, "find_same", Mock(return_value=image))
     source, progress = ImageSource({"new:1": "content"}, 1, "here"), Mock()
-    with calling(Caller(check=True, progress=progress)):
+    with calling(Caller(check=True, output=Lines(progress))):
         registry.publish(Mock(), registry.Registry(**REGISTRY), source)
     progress.assert_called_once_with("lab-node-1", f"hub:5000/new:1: {outcome}")
 

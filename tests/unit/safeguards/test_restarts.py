@@ -11,6 +11,7 @@ from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.swarm import install, restart
 from provision.docker_types import constraints
 from provision.errors import MachineError
+from provision.report.command_output import Lines
 from provision.verify.checks import consul
 from tests.simulator.lab import DB
 from tests.simulator.machines import CERTIFICATE, LOG
@@ -275,7 +276,7 @@ def test_a_restart_waits_for_a_task_that_has_no_other_node(lab):
     )
     lines = []
     with (
-        calling(Caller(progress=lambda _, line: lines.append(line))),
+        calling(Caller(output=Lines(lambda _, line: lines.append(line)))),
         Operation.open(lab.store.root, "lab") as operation,
     ):
         install.restart_engines(operation, ["lab-node-1"], "docker")

@@ -10,6 +10,7 @@ from provision.cluster.steps.operation import Operation
 from provision.cluster.swarm import autolock
 from provision.errors import MachineError
 from provision.machines.store import ClusterStore
+from provision.report.command_output import Lines
 
 
 def outdate(lab, *numbers):
@@ -93,7 +94,7 @@ def test_machines_restart_for_a_new_size_until_a_further_check_fails(lab):
         lab.failing_checks += ["swarm.nodes"] * (line == "note: lab-node-3: resized")
 
     with (
-        calling(Caller(progress=progress)),
+        calling(Caller(output=Lines(progress))),
         Operation.open(lab.store.root, "lab") as operation,
         pytest.raises(MachineError, match="still unhealthy"),
     ):

@@ -12,6 +12,7 @@ from provision.cluster.images.availability import Fault, Resolved
 from provision.cluster.steps.caller import Caller, calling
 from provision.compose.build import Build
 from provision.errors import MachineError, TaskFailed
+from provision.report.command_output import Lines
 from provision.stacks import builds
 from provision.stacks.builds import client_arguments
 
@@ -103,7 +104,7 @@ def test_without_any_buildx_only_a_classic_dockerfile_is_built(tools: Mock, tmp_
     with pytest.raises(TaskFailed, match=r"needs BuildKit.*no mirror"):
         builds.build_images(Mock(), [build], on_manager=True)
     build = replace(build, args={"TARGETARCH": "arm64"})
-    with calling(Caller(progress=lambda _, line: lines.append(line))):
+    with calling(Caller(output=Lines(lambda _, line: lines.append(line)))):
         builds.build_images(Mock(), [build], on_manager=True)
     assert lines[-1].startswith("warning: using the classic builder")
     tools.build_on_engine.assert_called_once()

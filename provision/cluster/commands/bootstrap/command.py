@@ -57,7 +57,7 @@ def bootstrap(
             cluster.require_consul()
         operation = execution.operation(Operation, complete=True)
         declaration = dataclasses.replace(cluster.declaration, **changes)
-        with current().output.phase("Connections"):
+        with current().output.command.phase("Connections"):
             snapshot = observe(operation, declaration, parts)
         attempt = Attempt(execution.cleanup, snapshot.is_new, skip_network_check)
         in_turn = bool(changes) or current().check

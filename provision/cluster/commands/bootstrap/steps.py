@@ -105,7 +105,7 @@ class CheckNetwork(BootstrapStep):
         if not current().check:
             port_restriction.apply(operation.cluster, operation.sessions)
         is_first = self.attempt.is_new or journal.FIRST_BOOTSTRAP.exists(operation.cluster.store)
-        with current().output.phase("Network") as output:
+        with current().output.command.phase("Network") as output:
             is_forming = is_first and "consul" in self.parts
             self.attempt.mtu = forming.try_ports(
                 operation, self.attempt, output, self.parts, is_forming=is_forming
@@ -145,7 +145,8 @@ class Form(BootstrapStep):
 
     def apply(self, operation: Operation) -> None:
         phases = {
-            p: current().output.phase(p.title(), list_changes=current().check) for p in self.parts
+            p: current().output.command.phase(p.title(), list_changes=current().check)
+            for p in self.parts
         }
 
         def form(part: str) -> None:
@@ -174,7 +175,7 @@ class CopyImages(BootstrapStep):
         return "copy pushed images to new nodes, so that services can run there"
 
     def apply(self, operation: Operation) -> None:
-        with current().output.phase("Images") as output, operation.shown_in(output):
+        with current().output.command.phase("Images") as output, operation.shown_in(output):
             images = copy_to_new_nodes(operation.cluster)
             output.result = f"{', '.join(images)} copied to new nodes" if images else ""
 
@@ -187,7 +188,7 @@ class JoinConsul(BootstrapStep):
         return "start Consul on new nodes"
 
     def apply(self, operation: Operation) -> None:
-        with current().output.phase("Consul", list_changes=current().check) as output:
+        with current().output.command.phase("Consul", list_changes=current().check) as output:
             forming.join_consul(operation, self.attempt, output)
 
 

@@ -85,7 +85,7 @@ def reclaim(
         execution.cleanup.enter_context(linked(execution.store))
         cluster, identity = _find(execution.store, servers, driver_options or {}, project)
         cluster.use_settings(project, variables)
-        new, failures = find_new_servers(cluster, drivers_view(cluster), current().progress)
+        new, failures = find_new_servers(cluster, drivers_view(cluster), current().output.progress)
         raise_failures(failures, "cannot be reclaimed")
         shown.require_same(new)
         survey = _preview(cluster, execution.sessions, new)
@@ -337,7 +337,7 @@ def _connect(cluster: Cluster, sessions: SessionPool, new: NewServers) -> Survey
     for node in cluster.declaration.nodes:
         if node.is_server and node.name not in cluster.endpoints:
             endpoint = cluster.driver.create(
-                cluster.spec, new.pinned(node.spec()), current().progress
+                cluster.spec, new.pinned(node.spec()), current().output.progress
             )
         else:
             endpoint = cluster.driver.start(cluster.spec, node.name)

@@ -33,7 +33,7 @@ class Announce(SetupStep):
     def run(self, operation: Operation, /) -> None:
         cluster = operation.cluster
         plan, choice = self.proposal.plan, self.proposal.choice
-        current().output.heading(self._heading(cluster))
+        current().output.command.heading(self._heading(cluster))
         if choice.reason:
             operation.progress(f"driver {choice.driver}: {choice.reason}")
         if not self.proposal.is_shown:
@@ -61,7 +61,7 @@ def _announce(plan: UpPlan) -> None:
 
     def kind(change: Change) -> tuple[str, str]:
         pattern = grouping.pattern(change.details, change.node)
-        if current().output.verbosity:  # Each node gets a line of its own.
+        if current().output.command.verbosity:  # Each node gets a line of its own.
             pattern = change.node + pattern
         return change.verb, pattern
 
@@ -90,7 +90,7 @@ def _notice_of(change: Change) -> Notice | None:
 def _announce_addresses(plan: UpPlan) -> None:
     """Show the addresses that the plan selects, and what they expose."""
     servers = [server for server in plan.addresses if server.reason]
-    shown = servers if current().output.verbosity else servers[:_SHOWN_SERVERS]
+    shown = servers if current().output.command.verbosity else servers[:_SHOWN_SERVERS]
     for server in shown:
         progress("", Notice.note(str(server)))
     if hidden := len(servers) - len(shown):

@@ -39,7 +39,7 @@ def up(
         sessions = execution.sessions
         execution.cleanup.enter_context(linked(execution.store))
         declared = declare(execution.store, request)
-        snapshot = observe_cluster(declared, sessions, current().progress)
+        snapshot = observe_cluster(declared, sessions, current().output.progress)
         proposal = decide(snapshot)
         raise_failures(proposal.failures, "cannot be adopted")
         proposal = with_requirements(proposal, request, sessions)

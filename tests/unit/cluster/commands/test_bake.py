@@ -23,6 +23,7 @@ from provision.cluster.steps.playbooks import PlaybookFailed
 from provision.cluster.survey.versions import CONSUL, DOCKER_SOURCE
 from provision.machines.registry import get_driver
 from provision.machines.store import ClusterStore
+from provision.report.command_output import Lines
 from provision.resources import resource
 from tests.declarations import declared
 from tests.unit.cluster.static_cluster import static_cluster
@@ -105,7 +106,7 @@ def test_nodes_get_the_plain_image_if_only_a_copied_role_cannot_be_baked(
     specs, lines = cluster.declaration.specs(), []
 
     def select() -> Any:
-        with calling(Caller(progress=lambda _, line: lines.append(line))):
+        with calling(Caller(output=Lines(lambda _, line: lines.append(line)))):
             return baking.with_baked_images(cluster, specs, {})
 
     with pytest.raises(PlaybookFailed):

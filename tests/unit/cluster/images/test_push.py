@@ -23,6 +23,7 @@ from provision.cluster.images.source import (
 )
 from provision.cluster.steps.caller import Caller, calling
 from provision.errors import Unreachable, UsageError
+from provision.report.command_output import Lines
 from provision.verify.checks.base import Node
 from tests.unit.agent.docker.fake_engine import FakeEngine
 
@@ -118,7 +119,7 @@ def test_an_image_for_another_cpu_gets_a_warning(lab: Lab, source: ImageSource) 
     lab.node("same")
     lab.node("other").answers["GET", "/version"] = (200, {"Arch": "s390x"})
     lines = []
-    with calling(Caller(progress=lambda *line: lines.append(line))):
+    with calling(Caller(output=Lines(lambda *line: lines.append(line)))):
         push(None, source, ["same", "other"])
     assert [node for node, line in lines if line.startswith("warning: web:1 is for")] == ["other"]
 

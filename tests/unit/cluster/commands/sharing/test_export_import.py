@@ -16,6 +16,7 @@ from provision.cluster.credentials.grants import Grants
 from provision.cluster.steps.caller import Caller, calling
 from provision.errors import DataError, UsageError
 from provision.inventory import load_inventory
+from provision.report.command_output import Lines
 from tests.unit.cluster.commands.sharing.conftest import Make
 
 PASSPHRASE = "correct horse battery"
@@ -86,7 +87,7 @@ def test_down_keeps_the_machines_of_an_imported_cluster(cluster: Cluster, tmp_pa
     workspace = tmp_path / "there"
     store = import_cluster(workspace, exported(cluster), PASSPHRASE).cluster.store
     lines: list[str] = []
-    with calling(Caller(progress=lambda _, line: lines.append(line))):
+    with calling(Caller(output=Lines(lambda _, line: lines.append(line)))):
         assert down(workspace, "lab") == []
     assert "the machines still exist" in lines[0]
     assert not store.directory.exists()
