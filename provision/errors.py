@@ -93,6 +93,8 @@ class ProvisionError(Exception):
     host: str | None = field(default=None, kw_only=True)
 
     exit_code = 1
+    machine = ""
+    """The machine of a test on which a user can look for the cause."""
 
     def __post_init__(self) -> None:
         if isinstance(self.at, Location):

@@ -97,6 +97,7 @@ def rehearse(
     since: str | None = None,
     variables: Mapping[str, Any] | None = None,
     limit: str | None = None,
+    all_hosts: bool = False,
     reports: AnyPath = "reports",
 ) -> RehearsalResult:
     """Try a playbook on new machines, as `provision rehearse` does with these options.
@@ -112,7 +113,8 @@ def rehearse(
             up=UpOptions(extra_vars=request.extra_vars),
             reports=Path(arguments.path("reports", reports)),
         )
-        finished = call(_rehearse, (RehearsalRequest(options, inventories), revision), Invocation())
+        rehearsal = RehearsalRequest(options, inventories, all_hosts=all_hosts)
+        finished = call(_rehearse, (rehearsal, revision), Invocation())
     require_success("rehearse", Invocation(), finished.exit_code, finished.output)
     assert finished.result is not None
     return replace(finished.result, output=finished.output)

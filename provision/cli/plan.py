@@ -1,6 +1,7 @@
 """provision plan: show what `up` and `bootstrap` would change, without changing anything."""
 
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 import click
@@ -16,6 +17,7 @@ from provision.errors import ProvisionError, UsageError
 from provision.notices import Notice, as_notice
 from provision.printing import heading, paragraph
 from provision.terminal import clean, quantity
+lazy from provision.cli.plan_choice import show_choice
 lazy from provision.cluster.commands.plan import plan
 lazy from provision.cluster.commands.up.changes import UpPlan
 lazy from provision.cluster.commands.up.differences import removal_of
@@ -58,6 +60,16 @@ up_options = combined(
 
 @click.command("plan")
 @up_options
+@click.option(
+    "--playbook",
+    type=click.Path(path_type=Path),
+    help="With --rehearse, show which hosts get machines in a rehearsal of this playbook.",
+)
+@click.option(
+    "--since",
+    metavar="REVISION",
+    help="Show that for the edits since a git revision. The playbook defaults to site.yml.",
+)
 @json_option
 @click.option("--exit-on-change", is_flag=True, help="Exit with code 3 if something would change.")
 @common_options
@@ -70,6 +82,8 @@ def command(
     yes: bool,
     delete_volumes: bool,
     timeout: float,
+    playbook: Path | None,
+    since: str | None,
     **options: Any,
 ) -> int:
     """Show what `up` and `bootstrap` would change.
@@ -83,7 +97,11 @@ def command(
     Examples:
       provision plan            # show the changes after an edit
       provision plan --nodes 5  # show what growing to five nodes does
+      provision plan --rehearse --playbook site.yml --since main
     """
+    if playbook is not None or since is not None:
+        has_machines = show_choice(settings(ctx), options, playbook, since, as_json=as_json)
+        return 3 if exit_on_change and has_machines else 0
     name = settings(ctx).cluster
     request = up_request(UpOptions(**options), settings(ctx))
     result = plan(settings(ctx).workspace, name, request, _show_waits)

@@ -39,6 +39,9 @@ _EXIT_CHANGED = 3
 @click.option(
     "--no-leftovers", is_flag=True, help="With --since, do not compare with new machines."
 )
+@click.option(
+    "--all-hosts", is_flag=True, help="Give every host a machine, instead of choosing some."
+)
 @click.option("--exit-on-change", is_flag=True, help="Exit with code 3 if something changes.")
 @trial_options
 @common_options
@@ -50,6 +53,7 @@ def command(
     release: str | None,
     since: str | None,
     no_leftovers: bool,
+    all_hosts: bool,
     exit_on_change: bool,
     **options: Any,
 ) -> int:
@@ -82,7 +86,7 @@ def command(
     if since is None and no_leftovers:
         raise UsageError("--no-leftovers needs --since", hint="add `--since main`, or omit it")
     given = read_options(ctx, releases=[release] if release else [], **options)
-    request = RehearsalRequest(given, inventories)
+    request = RehearsalRequest(given, inventories, all_hosts=all_hosts)
     if since is None:  # --exit-on-change is then an option of `provision play`.
         play = replace(given.play, exit_on_change=exit_on_change)
         rehearse(request.changing(play=play), settings(ctx))

@@ -230,6 +230,7 @@ class Cluster:
             shared_names=self.declaration.shared_names,
             ssh_ports=logins.moved_ports(self.declaration, self.plain_endpoints | self.endpoints),
             avoided_addresses=self.avoided_addresses,
+            plain_names=frozenset(self.declaration.plain_names),
         )
 
     @property

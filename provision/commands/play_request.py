@@ -7,6 +7,7 @@ from typing import Any
 from provision.commands.isolation import Isolation
 from provision.invocation.ansible_cfg import FLAGS, OPTIONS, AnsibleSettings
 from provision.invocation.environment import Environment
+from provision.runner.stand_ins import StandIns
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
@@ -20,6 +21,7 @@ class PlayRequest:
         pending_handlers: the file for them, if the inventory is temporary.
         is_supervised: the caller installs a rehearsal's requirements, follows its logins, and
             explains its failures.
+        stand_ins: see ``RunOptions``.
     """
 
     playbooks: tuple[Path, ...] = ()
@@ -77,6 +79,7 @@ class PlayRequest:
     isolation: Isolation | None = None
     pending_handlers: Path | None = None
     is_supervised: bool = False
+    stand_ins: StandIns | None = None
 
     @property
     def given(self) -> dict[str, Any]:

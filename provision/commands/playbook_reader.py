@@ -140,7 +140,7 @@ class PlaybookReader:
 
     def use_vars_plugins(self, inventory: Inventory) -> None:
         """Add the variables of vars plugins to an inventory. Call this after ``playbooks``."""
-        if self._has_vars_plugins():
+        if self.has_vars_plugins():
             inventory.use_plugins(VarsPlugins(self._vault))
 
     def _may_have_plugins(self) -> bool:
@@ -154,7 +154,7 @@ class PlaybookReader:
         for path in self._paths:
             PLUGINS.add(path.parent)
 
-    def _has_vars_plugins(self) -> bool:
+    def has_vars_plugins(self) -> bool:
         builtin_plugins = {"host_group_vars", "ansible.builtin.host_group_vars"}
         enabled_plugins = set(self._configured.get("vars_enabled", ())) - builtin_plugins
         return bool(enabled_plugins) or any(
@@ -166,7 +166,7 @@ class PlaybookReader:
     ) -> list[Playbook]:
         """Return the playbooks, and connect to the hosts of the first play at the same time."""
         # Vars plugins may change how hosts are reached.
-        if self._may_have_plugins() and self._has_vars_plugins():
+        if self._may_have_plugins() and self.has_vars_plugins():
             return self.playbooks()
         with preconnect(self._paths[0], self._first, inventory, options, pool):
             return self.playbooks()

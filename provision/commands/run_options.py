@@ -71,6 +71,7 @@ def run_options(
         fact_cache=fact_cache,
         rehearsal=rehearsals_files(invocation, inventory),
         password_store=password_store(invocation, inventory),
+        stand_ins=request.stand_ins,
         start_at_task=request.start_at_task,
         force_handlers=request.force_handlers,
         error_on_missing_handler=configured.get("error_on_missing_handler", True),

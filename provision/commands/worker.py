@@ -10,8 +10,8 @@ import signal
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
@@ -70,13 +70,36 @@ def call[Request, Result](
     environment: dict[str, str],
     folder: Path | None = None,
     descriptors: Sequence[int] = (),
-    phase: PhaseOutput | None = None,
 ) -> Finished[Result]:
-    """Call a function of a module in a new process, and wait for it.
+    """Call a function of a module in a new process, and wait for it. See ``started``."""
+    with started(
+        function,
+        request,
+        invocation,
+        environment=environment,
+        folder=folder,
+        descriptors=descriptors,
+    ) as wait:
+        return wait(None)
+
+
+@contextmanager
+def started[Request, Result](
+    function: Callable[[Request, Invocation], Result],
+    request: Request,
+    invocation: Invocation,
+    *,
+    environment: dict[str, str],
+    folder: Path | None = None,
+    descriptors: Sequence[int] = (),
+    shows_progress: bool = False,
+) -> Iterator[Callable[[PhaseOutput | None], Finished[Result]]]:
+    """Start a worker, and yield a function that waits for it. The end of the block stops it.
 
     Parameters:
         descriptors: the open files that the request names.
-        phase: shows the worker's progress. Such a worker shares the terminal, so it can ask.
+        shows_progress: that function shows it in a phase. Such a worker shares the terminal, so it
+            can ask.
     """
     order = _Order(
         function,
@@ -86,33 +109,39 @@ def call[Request, Result](
         invocation.verbosity,
         invocation.ansible_errors,
         invocation.passwords,
-        sends_progress=phase is not None,
+        sends_progress=shows_progress,
     )
     connection, workers_end = Pipe()
-    result = None
-    # A pipe for the output could fill up while the worker cleans up after Ctrl-C.
-    with tempfile.TemporaryFile("w+", errors="replace") as log:
-        with (
-            workers_end,
-            processes.running(
-                # -P keeps files in the current folder from replacing Python's modules.
-                [sys.executable, "-P", "-c", _PROGRAM, str(workers_end.fileno())],
-                pass_fds=[workers_end.fileno(), *descriptors],
-                cwd=folder,
-                env={**environment, "NO_COLOR": "1"},
-                stdout=log,
-                stderr=log,
-                grace=_CLEANUP_TIMEOUT,
-                **({"stdin": processes.INHERIT} if phase else _IN_BACKGROUND),
-            ) as worker,
-        ):
-            workers_end.close()
+    with (
+        # A pipe for the output could fill up while the worker cleans up after Ctrl-C.
+        tempfile.TemporaryFile("w+", errors="replace") as log,
+        workers_end,
+        processes.running(
+            # -P keeps files in the current folder from replacing Python's modules.
+            [sys.executable, "-P", "-c", _PROGRAM, str(workers_end.fileno())],
+            pass_fds=[workers_end.fileno(), *descriptors],
+            cwd=folder,
+            env={**environment, "NO_COLOR": "1"},
+            stdout=log,
+            stderr=log,
+            grace=_CLEANUP_TIMEOUT,
+            **({"stdin": processes.INHERIT} if shows_progress else _IN_BACKGROUND),
+        ) as worker,
+        connection,
+    ):
+
+        def wait(phase: PhaseOutput | None) -> Finished[Result]:
+            result = None
             with connection, suppress(EOFError, ConnectionError):
-                connection.send(order)
                 result = _follow(connection, phase)
             exit_code = worker.wait()
-        log.seek(0)
-        return Finished(result, exit_code, log.read())
+            log.seek(0)
+            return Finished(result, exit_code, log.read())
+
+        workers_end.close()
+        with suppress(ConnectionError):
+            connection.send(order)
+        yield wait
 
 
 _IN_BACKGROUND: dict[str, Any] = {"mode": "background", "stop_signal": signal.SIGINT}

@@ -111,6 +111,8 @@ class Matcher:
         return _slice(hosts, subscript) if subscript else hosts
 
     def _match_name(self, name: str) -> list[Host]:
+        if name in self._hosts and name not in self._groups and _is_plain(name):
+            return [self._hosts[name]]
         matches = _predicate(name)
         groups = [group for key, group in self._groups.items() if matches(key)]
         hosts = {host.name: host for group in groups for host in group.members()}

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 
 
@@ -32,7 +33,7 @@ class Server:
     absence: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Rehearsal:
     """What a run has to know about the rehearsal in which it takes place.
 
@@ -48,7 +49,11 @@ class Rehearsal:
 
     def server_of(self, host: str) -> Server | None:
         """Return the server of a host of the inventory."""
-        return next((server for server in self.servers if host in server.hosts), None)
+        return self._by_host.get(host)
+
+    @cached_property
+    def _by_host(self) -> dict[str, Server]:
+        return {host: server for server in reversed(self.servers) for host in server.hosts}
 
     def server_at(self, address: str, port: int | None = None) -> Server | None:
         """Return the server that a connection to a name or an IP address would reach."""

@@ -207,6 +207,7 @@ class ClusterSpec:
         shared_names: the machines whose names other clusters may have too, such as an inventory's.
         ssh_ports: the last known port of each machine whose sshd has left port 22.
         avoided_addresses: IPv4 addresses that a subnet of the driver's choice must not contain.
+        plain_names: the machines without Docker and Consul.
     """
 
     name: str
@@ -219,6 +220,7 @@ class ClusterSpec:
     shared_names: frozenset[str] = frozenset()
     ssh_ports: Mapping[str, int] = field(default_factory=dict)
     avoided_addresses: tuple[str, ...] = ()
+    plain_names: frozenset[str] = frozenset()
 
     def instance_name(self, machine: str) -> str:
         """Return the name of a machine's container or VM, which is unique on its host."""

@@ -2,26 +2,37 @@
 
 import os
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from provision.commands import pipes, worker
+from provision.commands import worker
 from provision.errors import EXIT_ABORTED, MachineError, ProvisionError, UsageError
 from provision.interrupts import termination_as_interrupt
 from provision.inventory import substitutes
 from provision.invocation.invocation import Invocation
+from provision.machines.driver import DoesNotFit
+from provision.rehearsal import old_tree
 from provision.rehearsal.changes.record import Record
 from provision.rehearsal.changes.recording import Recording
 from provision.rehearsal.changes.revision import Revision
+from provision.rehearsal.choice.stand_ins import NeedsMoreHosts
+from provision.rehearsal.choice.turns import Turn
 from provision.rehearsal.request import RehearsalRequest
-from provision.rehearsal.stages import rehearse
+from provision.rehearsal.stages import rehearse_turn
 
 _LAST_LINES, _LONGEST_LINE = 30, 300
 
 
 class BuildFailed(ProvisionError):
     """The rehearsal in a worker has failed."""
+
+
+@dataclass(frozen=True, slots=True)
+class _TooLarge:
+    message: str
+    hint: str | None
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -38,31 +49,34 @@ class _Build:
     replacements: Sequence[tuple[str, str]] = ()
 
 
-def of_working_tree(rehearsal: RehearsalRequest, given: Invocation, revision: Revision) -> Record:
-    """Play once on a throwaway cluster. Raises BuildFailed."""
+@contextmanager
+def of_working_tree(
+    rehearsal: RehearsalRequest, given: Invocation, revision: Revision
+) -> Iterator[Callable[[], Record]]:
+    """Start to play once on a throwaway cluster, and yield the result of ``_started``."""
     build = _Build(rehearsal.changing(on=None, no_idempotence=True), revision.root)
-    return _run_worker(build, replace(given, named=None), Path.cwd(), os.environ)
+    with _started(build, replace(given, named=None), Path.cwd(), os.environ) as finish:
+        yield finish
 
 
 def of_revision(
     rehearsal: RehearsalRequest, invocation: Invocation, revision: Revision, tree: Path
 ) -> Record:
-    """Check a revision out in a folder, and play it twice on a cluster. Raises BuildFailed."""
-    named = [path for path in named_files(rehearsal) if path.exists()]
+    """Check a revision out in a folder, and play it twice on a cluster. Raises as ``_started``."""
     try:
-        revision.unpack(tree, named)
+        moved, folder = old_tree.unpack(rehearsal, revision, tree)
     except UsageError as error:
         raise BuildFailed(f"  {error.message}") from None
-    folder = tree / Path.cwd().resolve().relative_to(revision.root)
-    folder.mkdir(parents=True, exist_ok=True)
-    moved = _moved(rehearsal, revision, tree).changing(on=invocation.named, no_idempotence=False)
-    build = _Build(moved, tree, replacements(tree, revision))
+    moved = moved.changing(on=invocation.named, no_idempotence=False)
+    build = _Build(moved, tree, old_tree.replacements(tree, revision))
     inside = replace(invocation, root=invocation.workspace)
     try:
-        old = _run_worker(build, inside, folder, revision.environment(tree))
+        with _started(build, inside, folder, revision.environment(tree)) as finish:
+            old = finish()
     except BuildFailed as error:
         error.message = error.message.replace(f"{tree}/", "")
         raise
+    named = old_tree.named_files(rehearsal)
     for path in set(revision.edited()).intersection(map(Path, old.paths)):
         is_shared = path.name == substitutes.FILE or any(map(path.is_relative_to, named))
         if not is_shared:
@@ -70,65 +84,49 @@ def of_revision(
     return old
 
 
-def replacements(tree: Path, revision: Revision) -> list[tuple[str, str]]:
-    return [(str(tree), str(revision.root))]
-
-
-def named_files(rehearsal: RehearsalRequest) -> list[Path]:
-    """Return the inventories and files of variables. A revision shares those that it lacks."""
-    variables = (*rehearsal.options.play.extra_vars, *rehearsal.options.up.extra_vars)
-    files = [text.removeprefix("@") for text in variables if text.startswith("@")]
-    return [Path(name).resolve() for name in (*rehearsal.inventories, *files)]
-
-
-def _moved(rehearsal: RehearsalRequest, revision: Revision, tree: Path) -> RehearsalRequest:
-    """Return a request whose absolute paths lead into a revision's folder."""
-
-    def variables(texts: Sequence[str]) -> tuple[str, ...]:  # Values may be paths.
-        return tuple(text.replace(f"{revision.root}/", f"{tree}/") for text in texts)
-
-    play, up = rehearsal.options.play, rehearsal.options.up
-    playbooks = tuple(revision.moved(path, tree) for path in play.playbooks)
-    play = replace(play, playbooks=playbooks, extra_vars=variables(play.extra_vars))
-    inventories = [str(revision.moved(Path(text), tree)) for text in rehearsal.inventories]
-    rehearsal = replace(rehearsal, inventories=inventories)
-    return rehearsal.changing(play=play, up=replace(up, extra_vars=variables(up.extra_vars)))
-
-
-def _run_worker(
+@contextmanager
+def _started(
     build: _Build, invocation: Invocation, folder: Path, variables: Mapping[str, str]
-) -> Record:
-    """Let a worker build machines in a folder, and show its progress. Raises BuildFailed."""
-    play, up = build.rehearsal.options.play, build.rehearsal.options.up
-    with (
+) -> Iterator[Callable[[], Record]]:
+    """Let a worker build machines in a folder, and yield a function that waits for it.
+
+    That function shows the progress, and raises BuildFailed, NeedsMoreHosts or DoesNotFit.
+    """
+    with ExitStack() as stack:
         # This process removes the worker's files, however the worker ends.
-        tempfile.TemporaryDirectory(prefix="provision-") as scratch,
-        pipes.copied(play.extra_vars) as (for_play, copies),
-        pipes.copied(up.extra_vars) as (for_up, more_copies),
-        invocation.open_output() as output,
-        output.phase("Building") as phase,
-    ):
+        scratch = stack.enter_context(tempfile.TemporaryDirectory(prefix="provision-"))
+        rehearsal, descriptors = stack.enter_context(old_tree.for_worker(build.rehearsal))
         environment = {**variables, "PWD": str(folder), "TMPDIR": scratch}
         environment.pop("GITHUB_ACTIONS", None)  # Only the last run gets annotations.
-        rehearsal = build.rehearsal.changing(
-            play=replace(play, extra_vars=tuple(for_play)),
-            up=replace(up, extra_vars=tuple(for_up)),
-            reports=Path(scratch, "reports"),
-            keep_on_failure=False,
-            no_tests=True,
-            tests=(),
+        rehearsal = rehearsal.changing(
+            reports=Path(scratch, "reports"), keep_on_failure=False, no_tests=True, tests=()
         )
-        finished = worker.call(
+        running = worker.started(
             _build,
             replace(build, rehearsal=rehearsal),
             invocation,
             environment=environment,
             folder=folder,
-            descriptors=[*copies, *more_copies],
-            phase=phase,
+            descriptors=descriptors,
+            shows_progress=True,
         )
+        wait = stack.enter_context(running)
+
+        def finish() -> Record:
+            with invocation.open_output() as output, output.phase("Building") as phase:
+                finished = wait(phase)
+            return _record_of(finished)
+
+        yield finish
+
+
+def _record_of(finished: worker.Finished[Record | Turn | _TooLarge]) -> Record:
     if finished.exit_code == EXIT_ABORTED:
         raise KeyboardInterrupt
+    if isinstance(finished.result, Turn):
+        raise NeedsMoreHosts(finished.result)
+    if isinstance(finished.result, _TooLarge):
+        raise DoesNotFit(finished.result.message, hint=finished.result.hint)
     if finished.result is None:
         lines = [line for line in finished.output.splitlines() if line.strip()]
         explanation = "\n".join(f"  {_cut(line)}" for line in _explanation(lines))
@@ -140,13 +138,18 @@ def _run_worker(
     return finished.result
 
 
-def _build(build: _Build, invocation: Invocation) -> Record:
-    """Do a worker's task."""
-    with termination_as_interrupt(), invocation.open_output() as output:
-        is_revision = bool(build.replacements)
-        recording = Recording(build.checkout, build.replacements, output, is_revision=is_revision)
-        with recording.inputs.recording():
-            rehearse(build.rehearsal, invocation, recording)
+def _build(build: _Build, invocation: Invocation) -> Record | Turn | _TooLarge:
+    """Do a worker's task. A turn is the result if it needs more machines."""
+    try:
+        with termination_as_interrupt(), invocation.open_output() as output:
+            is_old = bool(build.replacements)
+            recording = Recording(build.checkout, build.replacements, output, is_revision=is_old)
+            with recording.inputs.recording():
+                rehearse_turn(build.rehearsal, invocation, recording)
+    except NeedsMoreHosts as more:
+        return more.turn
+    except DoesNotFit as error:
+        return _TooLarge(error.message, error.hint)
     return recording.result()
 
 

@@ -56,6 +56,7 @@ class Unhealthy(ProvisionError):
             lines.append(f"  {grouping.names([problem.host for problem in same])}: {text}")
             lines += [f"      {line}" for line in same[0].log]
         super().__init__(clean("\n".join(lines)), hint=hint)
+        self.hosts = [problem.host for problem in problems]
 
 
 @dataclass

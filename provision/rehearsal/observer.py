@@ -9,14 +9,17 @@ from fnmatch import fnmatchcase
 from provision import grouping
 from provision.cluster.cluster import Cluster
 from provision.cluster.rehearsal import network, simulation
+from provision.errors import ProvisionError
 from provision.inventory.rehearsal import Rehearsal
 from provision.rehearsal import health, settings
+from provision.rehearsal.choice.stand_ins import Absentees
 from provision.rehearsal.evidence import Evidence
 from provision.rehearsal.health import Problem, Unhealthy
 from provision.rehearsal.secrecy import Screen
 from provision.rehearsal.settings import IGNORED_SERVICES, Settings
 from provision.report.record import CommandRecord, TaskRecord
-from provision.runner.events import Status
+from provision.runner.events import Status, Turn
+from provision.runner.masking import all_text
 from provision.testing.stages import Trial
 from provision.testing.verdict import PlaybookRun, tasks_of
 
@@ -29,6 +32,7 @@ class Observer:
 
     Attributes:
         runs: the runs that have begun.
+        absentees: the hosts without a machine, if the hosts are chosen.
     """
 
     trial: Trial
@@ -38,6 +42,7 @@ class Observer:
     def __init__(self) -> None:
         self.evidence = Evidence()
         self.runs: list[PlaybookRun] = []
+        self.absentees: Absentees | None = None
         self._began = 0.0
 
     def adjusted(self, trial: Trial) -> Trial:
@@ -61,8 +66,38 @@ class Observer:
 
     def new_run(self, record: CommandRecord) -> PlaybookRun:
         self.runs.append(run := PlaybookRun(record))
-        run.witness, self._began = self.evidence, time.monotonic()
+        run.witness, self._began = self.witness, time.monotonic()
         return run
+
+    def witness(self, turn: Turn) -> None:
+        self.evidence(turn)
+        if self.absentees and turn.result.get("failed"):
+            self.absentees.note_failure(all_text([turn.arguments, turn.result]))
+
+    def require_machines(self) -> None:
+        """Raise NeedsMoreHosts if the runs have needed hosts that can still get a machine."""
+        if self.absentees:
+            self.absentees.require_machines()
+
+    def suggest_shell(self, error: ProvisionError) -> None:
+        """Tell how to look at the machine on which a task or a service has failed."""
+        outcomes = (o for run in self.runs for task in tasks_of(run) for o in task.outcomes)
+        hosts = [outcome.delegate or outcome.host for outcome in outcomes if outcome.failed]
+        hosts = error.hosts if isinstance(error, Unhealthy) else hosts
+        server = next(filter(None, map(self.rehearsal.server_of, hosts)), None) if hosts else None
+        if server is None or server.absence:
+            return
+        error.machine, options = server.name, self.trial.options
+        if options.keep_on_failure:  # The lines about the kept cluster have the command.
+            return
+        hint = f"add --keep-on-failure to get a shell on {server.name}"
+        if self.has_kept_cluster:
+            hint = f"run `provision ssh {server.name}` for a shell"
+        error.hint = f"{error.hint}; {hint}" if error.hint else hint
+
+    @property
+    def has_kept_cluster(self) -> bool:
+        return bool(self.trial.options.on)
 
     def after_first_run(self) -> None:
         """Raise Unhealthy."""
@@ -91,6 +126,8 @@ class Observer:
         played = [server.name for server in self.rehearsal.servers if reached & {*server.hosts}]
         for problem in health.problems(cluster, played, self._began, self._is_ignored):
             self._excuse_check(problem.kind)
+            if self.absentees:
+                self.absentees.note_failure("\n".join([problem.text, *problem.log]))
             if limit := self._limit(cluster, problem):
                 self.add_difference(f"{problem.name} on {problem.host} does not work: {limit}")
             else:

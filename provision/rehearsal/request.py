@@ -14,6 +14,7 @@ from provision.errors import UsageError
 from provision.inventory.substitutes import VARIABLE, Substitutes
 from provision.invocation.invocation import Invocation
 from provision.machines.store import ClusterStore
+from provision.rehearsal.choice.turns import Choice, Turn
 from provision.rehearsal.confined_ansible import ConfinedAnsible
 from provision.testing.discovery import scenario_at
 from provision.testing.request import (
@@ -34,11 +35,16 @@ class RehearsalRequest:
         inventories: the values of -i.
         command: `provision test` also rehearses, on the cluster of a kept rehearsal. It needs no
             playbook, and keeps that cluster's limit.
+        all_hosts: every host gets a machine, so nothing is chosen.
+        choice, turn: the servers that get machines, once they are chosen.
     """
 
     options: TrialOptions
     inventories: Sequence[str] = ()
     command: str = "rehearse"
+    all_hosts: bool = False
+    choice: Choice | None = None
+    turn: Turn | None = None
 
     def changing(self, **options: object) -> RehearsalRequest:
         """Return the request with other values for some of its options."""
@@ -125,6 +131,13 @@ def _with_machines(request: RehearsalRequest, invocation: Invocation) -> TrialOp
     has_earlier_limit = bool(kept and kept.limit)
     if has_earlier_limit and not limit and request.command == "rehearse":
         limit = "all"  # `up` would remember the earlier one.
-    folder = next((path.parent for path in play.playbooks if path.is_file()), Path())
-    up = replace(up, rehearse=True, limit=limit, playbook_folder=str(folder.absolute()))
+    choice, turn = request.choice, request.turn
+    if choice and turn and len(turn.servers) < len(choice.hosts):
+        limit = ",".join(choice.hosts[name][0] for name in turn.servers)
+    up = replace(up, rehearse=True, limit=limit, playbook_folder=playbook_folder(request))
     return replace(request.options, up=up)
+
+
+def playbook_folder(request: RehearsalRequest) -> str:
+    playbooks = request.options.play.playbooks
+    return str(next((path.parent for path in playbooks if path.is_file()), Path()).absolute())

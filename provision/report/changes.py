@@ -1,8 +1,9 @@
 """The measured effect of a change to a project, and its forms for terminals, JSON and Markdown."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from provision import grouping
@@ -70,6 +71,9 @@ class ChangeReport:
         has_leftovers: whether these two were measured.
         ignored: the number of differing files that do not count, by the reason.
         differences: how the rehearsal differs from a run on the servers.
+        choice: a line about the hosts that have got machines, unless all were asked for.
+        stands_for: the reached hosts without a machine, by the host of their kind that has one.
+        unmeasured_hosts: the other hosts that may change, but were not measured.
     """
 
     revision: str
@@ -89,6 +93,9 @@ class ChangeReport:
     ignored: Mapping[str, int] | None = None
     notes: Sequence[str] = ()
     differences: Sequence[str] = ()
+    choice: str = ""
+    stands_for: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    unreached_hosts: Sequence[str] = ()
 
     @property
     def verdict(self) -> str:
@@ -97,7 +104,8 @@ class ChangeReport:
     @property
     def has_changes(self) -> bool:
         """Return whether the edit changes something. What is not measured may."""
-        return bool(self.effects or self.left_behind or self.missing or not self.is_measured)
+        is_unknown = self.failure_of_revision or not self.is_measured
+        return bool(self.effects or self.left_behind or self.missing or is_unknown)
 
     @property
     def sections(self) -> list[tuple[str, Sequence[HostGroup]]]:
@@ -123,11 +131,40 @@ class ChangeReport:
         parts = [f"{quantity(effects, 'change')} on {' and '.join(places)}"] * bool(effects)
         parts += [quantity(leftovers, "leftover")] * bool(leftovers)
         clauses = [f"{' and '.join(parts) or 'no changes'} since {self.revision}"]
+        if alike := sum(map(len, self.stands_for.values())):
+            clauses.append(f"{quantity(alike, 'more host')} of the same kinds")
         if self.unmeasured_hosts:
             clauses.append(f"{quantity(len(self.unmeasured_hosts), 'host')} not measured")
         if self.already_broken:
             clauses.append(f"{quantity(_count(self.already_broken), 'service')} already broken")
         return "; ".join(clauses)
+
+    def title_of(self, group: HostGroup) -> str:
+        """Return the hosts of a group, and how many they stand for."""
+        alike = sum(len(self.stands_for.get(host, ())) for host in group.hosts)
+        if not alike:
+            return group.title
+        kind = "its kind" if len(group.hosts) == 1 else "their kinds"
+        return f"{group.title}, for {len(group.hosts) + alike} hosts of {kind}"
+
+    def followed_by(self, later: ChangeReport) -> ChangeReport:
+        """Return the report of this turn and the next one."""
+        sections = ("broken", "effects", "left_behind", "missing", "already_broken", "repeated")
+        lists = ("unmeasured_hosts", "notes", "differences")
+        both: dict[str, Any] = {
+            name: _regrouped([*getattr(self, name), *getattr(later, name)]) for name in sections
+        }
+        both |= {
+            name: [*dict.fromkeys([*getattr(self, name), *getattr(later, name)])] for name in lists
+        }
+        return replace(
+            later,
+            is_measured=self.is_measured or later.is_measured,
+            has_leftovers=self.has_leftovers or later.has_leftovers,
+            failure_of_revision=self.failure_of_revision or later.failure_of_revision,
+            ignored=dict(Counter(self.ignored) + Counter(later.ignored)),
+            **both,
+        )
 
     @property
     def difference_remarks(self) -> list[str]:
@@ -138,7 +175,8 @@ class ChangeReport:
         """Return the starting point, and what the report leaves out."""
         remarks = [*self.notes, *self.difference_remarks]
         if self.failure_of_revision:
-            remarks.insert(0, f"there is nothing to compare with, because {self.revision} fails")
+            subject = "some hosts have" if self.is_measured else "there is"
+            remarks.insert(0, f"{subject} nothing to compare with, because {self.revision} fails")
         if not self.is_measured:
             return remarks
         if not self.has_leftovers:
@@ -167,15 +205,25 @@ def grouped(changes: Mapping[str, Sequence[Change]]) -> list[HostGroup]:
     return [HostGroup(hosts, tuple(own)) for hosts, own in ordered]
 
 
+def _regrouped(groups: Sequence[HostGroup]) -> list[HostGroup]:
+    by_host: dict[str, dict[Change, None]] = {}
+    for group in groups:
+        for host in group.hosts:
+            by_host.setdefault(host, {}).update(dict.fromkeys(group.changes))
+    return grouped({host: list(own) for host, own in by_host.items()})
+
+
 def terminal_lines(report: ChangeReport) -> Iterator[tuple[str, str]]:
     """Yield each line with its sign, which is "" for a heading."""
     yield "", _one_line(f"{report.verdict}: {report.reason.partition('\n')[0]}")
+    if report.choice:
+        yield "", _one_line(report.choice)
     for heading, groups in report.sections:
         indent = "  " if heading else ""
         if heading:
             yield "", f"{heading}:"
         for group in groups:
-            yield "", indent + _one_line(group.title)
+            yield "", indent + _one_line(report.title_of(group))
             for change in group.changes:
                 task = f"      {change.task}" if change.task else ""
                 yield change.sign, _one_line(f"{indent}  {change.sign} {change.text}{task}")
@@ -214,6 +262,8 @@ def _markdown_blocks(
     yield f"{_escaped(headline)}\n"
     if details:
         yield _fenced("text", _shortened(details, _MOST_LINES))
+    if report.choice:
+        yield f"{_escaped(_capitalized(report.choice))}.\n"
     yield "".join(f"- {_escaped(_capitalized(remark))}.\n" for remark in report.remarks)
     if report.failure_of_revision:
         yield _fenced("text", report.failure_of_revision.splitlines())
@@ -232,7 +282,7 @@ def _markdown_blocks(
                 lines += [f"{line[:1]}     {line[1:].removeprefix(' ')}" for line in shown]
             if is_cut:
                 lines.append(f"  ... and {quantity(len(ordered[most_changes:]), 'more change')}")
-            yield f"**{_escaped(group.title)}**\n\n{_fenced('diff', lines)}"
+            yield f"**{_escaped(report.title_of(group))}**\n\n{_fenced('diff', lines)}"
 
 
 def _fenced(language: str, lines: Sequence[str]) -> str:

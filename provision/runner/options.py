@@ -11,6 +11,7 @@ from provision.runner.files.fetched import FetchedFiles
 
 if TYPE_CHECKING:
     from provision.agent.guard.password_store import PasswordStore
+from provision.runner.stand_ins import StandIns
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -68,6 +69,7 @@ class RunOptions:
         rehearsal: Set if the hosts have the names of real ones. ``fetch`` then replaces only these
             files.
         password_store: Replaces the stored passwords of real hosts.
+        stand_ins: The hosts that the limit leaves out, but that a real run would have.
         config_file: The ansible.cfg that these options follow.
         hides_secrets: Hide the values of vaults and prompts in all events, and the diffs of tasks
             that use them.
@@ -123,6 +125,7 @@ class RunOptions:
     inject_facts: bool = True
     rehearsal: FetchedFiles | None = None
     password_store: PasswordStore | None = None
+    stand_ins: StandIns | None = None
     config_file: Path | None = None
     hides_secrets: bool = True
     outlives_connection: bool = True

@@ -147,15 +147,18 @@ def _run_play(run: RunState, play: Play) -> bool:
     play = render_keywords(play, run.templar, run.magic, run.extra_vars)
     hosts = hosts_of(run, play)
     state = run.play = PlayState(run, play, hosts)
+    if hosts and not run.without_stand_ins(hosts):
+        return True
     if not hosts:
         parts = play.hosts if isinstance(play.hosts, list) else [play.hosts]
         run.publish(NoHosts(play=play.name, pattern=",".join(map(str, parts))))
         return True
     run.no_play_had_hosts = False
     # Hosts that failed in earlier plays keep their places in the batches, as in Ansible.
-    first_batch, *other_batches = batches(hosts, play.serial)
+    first_batch, *other_batches = filter(run.without_stand_ins, batches(hosts, play.serial))
     run.publish(PlayStarted(name=play.name, hosts=run.available(first_batch), location=play.at))
-    state.vars_files.of(hosts[0])  # a file with an error ends the run even if no task needs it
+    # A file with an error ends the run even if no task needs it.
+    state.vars_files.of(run.without_stand_ins(hosts)[0])
     if run.start_at is not None:
         state.start_at = find_first_task(play, run.start_at)
         if state.start_at is None:
@@ -168,10 +171,12 @@ def _run_play(run: RunState, play: Play) -> bool:
             continue
         if batch is not first_batch:
             run.publish(PlayStarted(name=play.name, hosts=available, location=play.at))
-        state.begin_batch(available, len(batch))
+        state.begin_batch(available, batch)
         strategy(state).run_batch()
         state.end_batch()
-        if state.ends_run or (available == batch and not run.available(batch)):
+        if state.ends_run or (
+            available == run.without_stand_ins(batch) and not run.available(batch)
+        ):
             return False
         if state.ended:
             break

@@ -23,6 +23,7 @@ from provision.runner.handlers.pending import PendingHandlers
 from provision.runner.options import RunOptions
 from provision.runner.run_secrets import RunSecrets
 from provision.runner.variables import magic
+from provision.runner.variables.borrowed import Borrowed
 from provision.runner.variables.collected import CollectedVariables
 from provision.runner.variables.layers import Layers
 from provision.templating import Scope, Templar
@@ -187,6 +188,18 @@ class RunState:
         limited = self.limited
         return [h for h in hosts if h not in lost_hosts and (limited is None or h in limited)]
 
+    def without_stand_ins(self, hosts: Sequence[str]) -> Sequence[str]:
+        stand_ins = self.options.stand_ins
+        return hosts if stand_ins is None else [host for host in hosts if host not in stand_ins]
+
+    def as_seen(self, hosts: Sequence[str]) -> list[str]:
+        """Return the hosts that templates see in a play: the available ones, and the stand-ins."""
+        available, stand_ins = self.available(hosts), self.options.stand_ins
+        if stand_ins is None:
+            return available
+        present = set(available)
+        return [host for host in hosts if host in present or host in stand_ins]
+
     def is_implicit(self, host: str) -> bool:
         """Return whether a host is not listed in the inventory, as is usual for localhost."""
         entry = self.inventory.hosts.get(host)
@@ -293,6 +306,7 @@ class RunState:
                 self.host_magic(host),
                 self.magic,
                 self.extra_vars,
+                *self._borrowed(host),
                 collected.assigned,
                 collected.included,
                 collected.injected,
@@ -301,6 +315,12 @@ class RunState:
                 merges=self.inventory.merges,
             )
         )
+
+    def _borrowed(self, host: str) -> tuple[Mapping[str, Any], ...]:
+        stand_ins = self.options.stand_ins
+        if stand_ins is None or host not in stand_ins:
+            return ()
+        return (Borrowed(host, stand_ins, self.collected),)
 
     def read_yaml(self, path: Path) -> Any:
         """Return the content of a YAML file, decrypted if necessary. Raises DataError."""

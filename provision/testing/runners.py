@@ -37,7 +37,7 @@ _CALLBACK = Path(__file__).with_name("ansible-callback")
 
 _NO_OPTIONS = (
     "playbooks", "verbosity", "environment", "isolation", "pending_handlers", "is_supervised",
-    "vault_files", "vault_ids", "ask_vault_pass",
+    "vault_files", "vault_ids", "ask_vault_pass", "stand_ins",
 )  # fmt: skip
 """The fields of a request that ansible-playbook gets in another way, or does not need."""
 _OPTIONS = {

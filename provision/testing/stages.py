@@ -186,7 +186,9 @@ def run(
     ):
         groups, names = Path(folder, "groups.yml"), trial.options.groups
         if trial.play.playbooks:
-            trial = _with_role(_with_requirements(trial, Path(folder)), Path(folder))
+            subject, given = trial.play.playbooks[0], trial.play.environment
+            trial = trial.playing(environment=with_requirements(subject, given, Path(folder)))
+            trial = _with_role(trial, Path(folder))
             _write_groups(groups, names, ())
             check_syntax(trial.playing(sources=(str(groups),)))
         # Each stage may start Ansible's inventory plugins, which need the project's collections.
@@ -246,11 +248,7 @@ def reporting(trial: Trial) -> Iterator[CommandRecord]:
         inform(Notice.note(note))
     for name in _REPORTS:
         prepare(trial.reports / name)
-    for name in _REPORTS:  # A stage that does not run must not seem to have passed.
-        (trial.reports / name).unlink(missing_ok=True)
-    for file in trial.reports.glob("*.xml"):
-        if _SCENARIO_REPORT.fullmatch(file.stem):
-            file.unlink()
+    remove_reports(trial.reports)
     title = f"provision {trial.request.command} {trial.title}".strip()
     with report.html(trial.reports / "test.html", title) as record:
         trial.invocation.record_in(record)
@@ -271,9 +269,18 @@ def reporting(trial: Trial) -> Iterator[CommandRecord]:
             record.ended = time.time()
 
 
-def _with_requirements(trial: Trial, folder: Path) -> Trial:
-    """Install what the playbook's checkout and its project require, and let it find that."""
-    subject, environment = trial.play.playbooks[0], trial.play.environment
+def remove_reports(folder: Path) -> None:
+    """Remove those of an earlier trial, because a stage that does not run must not seem to pass."""
+    for name in _REPORTS:
+        for file in (folder / name, *folder.glob(f"turn-*/{name}")):
+            file.unlink(missing_ok=True)
+    for file in folder.glob("*.xml"):
+        if _SCENARIO_REPORT.fullmatch(file.stem):
+            file.unlink()
+
+
+def with_requirements(subject: Path, environment: Environment, folder: Path) -> Environment:
+    """Install what a playbook's checkout and its project require, and return where to find that."""
     checkout = Checkout.around(subject)
     files = requirement_files(checkout.folders)
     if checkout.folders:
@@ -282,7 +289,7 @@ def _with_requirements(trial: Trial, folder: Path) -> Trial:
         environment = environment.adding(checkout.search_paths(folder, installed, configured))
     configured = read_settings(environment.complete, warn=False)
     paths = requirements.of_project(subject, configured, files)
-    return trial.playing(environment=environment.adding(paths))
+    return environment.adding(paths)
 
 
 def check_syntax(trial: Trial) -> None:

@@ -58,8 +58,8 @@ def run_trial(
     ):
         given.named = invocation.named  # The commands in hints must not lead to another cluster.
         configured = read_settings(request.environment.complete, warn=False)
-        # The plugin `constructed` would lose its groups once the test has its own fact cache.
-        invocation.passwords.keeps_inventories = request.has_machines and configured.caches_facts
+        # Besides the time, the plugin `constructed` would lose its groups with a test's facts.
+        invocation.passwords.keeps_inventories = request.has_machines
         directory = invocation.store.directory
         is_isolated = request.shares_names or options.on is None
         play = replace(
@@ -138,11 +138,12 @@ def throwaway_cluster(given: Invocation, *, keep_on_failure: bool) -> Iterator[I
         invocation = replace(given, named=store.name, root=store.root)
         try:
             yield invocation
-        except ProvisionError:
+        except ProvisionError as error:
             names = [*recorded(store)]
             if state := store.read():
                 has_numbers = not has_inventory_machines(invocation)
-                names += ["1"] if has_numbers else list(state.machines)[:1]
+                first = [error.machine] if error.machine else list(state.machines)[:1]
+                names += ["1"] if has_numbers else first
             cluster.is_kept = keep_on_failure and bool(names)
             if cluster.is_kept:
                 echo(f"\nkept cluster {store.name}; add `--on {store.name}` to test on it again")

@@ -5,12 +5,13 @@ Nothing here contacts a server. ``ssh -G`` only reads the user's configuration.
 
 import getpass
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from provision.cluster.inventories import names, passwords, server_addresses, source
 from provision.cluster.inventories.server_addresses import Claim, Evidence, as_address
@@ -22,7 +23,7 @@ from provision.machines.store import ClusterStore
 from provision.runner.connections import resolver
 from provision.runner.options import RunOptions
 from provision.threads import ThreadPool
-from provision.transport import openssh
+from provision.transport import openssh, ssh_config_blocks
 from provision.transport.target import SSH_ALIASES, Target
 lazy from provision.templating.undefined import Undecryptable
 
@@ -33,6 +34,9 @@ _OTHER_SYSTEMS = {
     "ansible_shell_type": "it runs Windows",
 }
 _POSIX_SHELLS = ("sh", "csh", "fish")
+_FEW_HOSTS, _LONGEST_LIMIT = 32, 60
+
+_described: WeakKeyDictionary[Inventory, dict[str, list[Server]]] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,8 +103,25 @@ def read(store: ClusterStore, path: str, playbook_folder: str, limit: str) -> li
     """Return the servers of an inventory, with the settings and passwords of the command."""
     given, inventory = passwords.current(), beside_playbook(store, path, playbook_folder)
     extra = {"playbook_dir": playbook_folder, **given.variables}
+    known, key = _described.setdefault(source.of_cluster(store, path), {}), repr(extra)
     with source.without_excerpts():
-        return describe(inventory, limit, extra, given.connection_defaults(path), configured_login)
+        if key not in known:
+            defaults = given.connection_defaults(path)
+            known[key] = describe(inventory, "", extra, defaults, configured_login)
+        return _limited(known[key], inventory, limit)
+
+
+def _limited(servers: Sequence[Server], inventory: Inventory, limit: str) -> list[Server]:
+    if not limit:
+        return list(servers)
+    selected = inventory.limit(limit, strict=False)
+    absence = f"the limit {f"'{limit}' " * (len(limit) <= _LONGEST_LIMIT)}leaves it out"
+    return [
+        replace(server, absence=absence)
+        if not server.absence and selected.isdisjoint(server.hosts)
+        else server
+        for server in servers
+    ]
 
 
 def beside_playbook(store: ClusterStore, path: str, playbook_folder: str) -> Inventory:
@@ -129,10 +150,10 @@ def describe(
     Raises:
         ProvisionError: a connection variable is not valid, or cannot be decrypted.
     """
-    selected = inventory.limit(limit, strict=False) if limit else set(inventory.hosts)
     targets: dict[str, Target] = {}
     absences: dict[str, str] = {}
     claims: list[Claim] = []
+    finder = server_addresses.Finder(inventory)
     for key, host in inventory.hosts.items():
         name = str(key)
         scope = source.scope_of(inventory, host, extra, inventory.vault)
@@ -143,30 +164,43 @@ def describe(
             continue
         targets[name] = target
         absences[name] = _why_not_imitable(kind, variables)
-        claims += server_addresses.claims(inventory, host, scope)
-    with ThreadPool(8) as pool:
-        logins = dict(zip(targets, pool.map(login_of, targets.values()), strict=True))
+        claims += finder.claims(host, scope)
+    logins = _logins(targets, login_of)
+    groups = inventory.groups_map()
+    nodes = {name for group in names.ROLE_GROUPS for name in groups.get(group, ())}
 
     servers = []
     for hosts in _hosts_by_server(logins, absences):
-        absence = absences[hosts[0]]
-        if not absence and selected.isdisjoint(hosts):
-            absence = f"the limit '{limit}' leaves it out"
         login = logins[hosts[0]]
         server = Server(
-            name=_machine_name(inventory, hosts),
+            name=_machine_name(hosts, nodes),
             hosts=tuple(hosts),
             address=login.address,
             port=login.port,
             users={host: logins[host].user for host in hosts},
             names=_names(hosts, [*(targets[host].address for host in hosts), login.address]),
-            absence=absence,
+            absence=absences[hosts[0]],
         )
         servers.append(server)
         for text in (login.address, *hosts):
             if address := as_address(text):
                 claims.append(Claim(hosts[0], address, "ansible_host", Evidence.CONNECTION))
-    return _with_own_names_and_addresses(servers, claims)
+    return _limited(_with_own_names_and_addresses(servers, claims), inventory, limit)
+
+
+def _logins(targets: Mapping[str, Target], login_of: Callable[[Target], Login]) -> dict[str, Login]:
+    """Return the login of each host, in the same order."""
+    logins: dict[str, Login] = {}
+    with ThreadPool(8) as pool:
+        groups = ssh_config_blocks.alike(targets.values()) if len(targets) > _FEW_HOSTS else []
+        firsts = [group[0] for group in groups]
+        for group, login in zip(groups, pool.map(login_of, firsts), strict=True):
+            logins[group[0].name] = login
+            if login.address == group[0].address.lower():  # No `HostName` applies.
+                logins |= {t.name: replace(login, address=t.address.lower()) for t in group}
+        others = [name for name in targets if name not in logins]
+        logins |= zip(others, pool.map(login_of, map(targets.__getitem__, others)), strict=True)
+    return {name: logins[name] for name in targets}
 
 
 def _is_controller(name: str, kind: str, target: Target) -> bool:
@@ -181,10 +215,9 @@ def _connection_variables(host: Host, scope: Mapping[str, Any]) -> dict[str, Any
     """Return the variables that say how to connect, unless they need a play or its facts."""
     variables = {}
     wanted = resolver.NAMES - resolver.PASSWORDS - resolver.ONLY_FOR_PLAYS
-    for name in sorted(wanted | _OTHER_SYSTEMS.keys()):
+    for name in sorted((wanted | _OTHER_SYSTEMS.keys()).intersection(scope)):
         try:
-            if name in scope:
-                variables[name] = scope[name]
+            variables[name] = scope[name]
         except Undecryptable as error:
             error.host = str(host.name)
             raise
@@ -231,10 +264,8 @@ def _hosts_by_server(logins: Mapping[str, Login], absences: Mapping[str, str]) -
     return list(hosts.values())
 
 
-def _machine_name(inventory: Inventory, hosts: Sequence[str]) -> str:
+def _machine_name(hosts: Sequence[str], nodes: Collection[str]) -> str:
     """Return the first of a server's names. A node keeps the name that its role's group lists."""
-    groups = inventory.groups_map()
-    nodes = {name for group in names.ROLE_GROUPS for name in groups.get(group, ())}
     for host in hosts:
         if host in nodes:
             return host
@@ -267,9 +298,12 @@ def _with_own_names_and_addresses(servers: Sequence[Server], claims: list[Claim]
 
     owned = {address for of_server in addresses.values() for address in of_server}
 
+    claimed: dict[str | None, set[str]] = defaultdict(set)
+    for claim in claims:
+        claimed[server_of_host.get(claim.host)].add(claim.address)
+
     def shared(server: Server) -> tuple[str, ...]:
-        claimed = {claim.address for claim in claims if claim.host in server.hosts}
-        return tuple(sorted({*server.names, *claimed} - {*own_names(server), *owned}))
+        return tuple(sorted({*server.names, *claimed[server.name]} - {*own_names(server)} - owned))
 
     return [
         replace(

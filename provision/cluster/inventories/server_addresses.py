@@ -9,8 +9,9 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
+from functools import lru_cache
 from ipaddress import ip_interface
-from typing import Any
+from typing import Any, NamedTuple
 
 from provision.errors import TemplateError, UsageError
 from provision.inventory import Host, Inventory
@@ -71,6 +72,14 @@ class _NamedHost:
     rest: KeyPath
 
 
+class _Address(NamedTuple):
+    """An address in a variable. It has a claim if its path names the host to which it belongs."""
+
+    text: str
+    path: KeyPath
+    claim: Claim | None
+
+
 def as_address(value: object) -> str | None:
     """Return the address in ``10.0.0.5`` or ``10.0.0.5/24``, or None if it names no one machine."""
     if not isinstance(value, str):
@@ -87,33 +96,55 @@ def as_address(value: object) -> str | None:
     return str(address)
 
 
-def claims(inventory: Inventory, host: Host, scope: Mapping[str, Any]) -> Iterator[Claim]:
-    """Yield what the variables of a host say about its own addresses and those of other hosts.
+class Finder:
+    """Finds the claims of an inventory's hosts. It searches a value that they share only once."""
 
-    Parameters:
-        scope: its variables, rendered on use.
+    def __init__(self, inventory: Inventory) -> None:
+        self._inventory = inventory
+        self._written: dict[tuple[str, int], tuple[Any, list[_Address] | None]] = {}
 
-    Raises:
-        UsageError: ``machine_addresses`` is not valid.
-    """
-    variables = inventory.variables(host)
-    if VARIABLE in variables:
-        yield from _declared(host, scope[VARIABLE])
-        return
-    own_variables = _host_variables(inventory, host)
-    for name, written in variables.items():
-        rendered = _rendered(str(name), written, scope)
-        is_of_host = name in own_variables
-        for path, value in _leaves((str(name),), rendered):
-            address = as_address(_without_port(value))
-            if address is None:
-                continue
-            variable = ".".join(path)
-            named = _named_host(inventory, path)
-            if named.host and _is_own_address(named.rest):
-                yield Claim(named.host, address, variable, Evidence.OF_HOST)
-            elif evidence := _evidence(path, str(host.name), is_of_host=is_of_host):
-                yield Claim(str(host.name), address, variable, evidence)
+    def claims(self, host: Host, scope: Mapping[str, Any]) -> Iterator[Claim]:
+        """Yield what the variables of a host say about its own addresses and those of other hosts.
+
+        Parameters:
+            scope: its variables, rendered on use.
+
+        Raises:
+            UsageError: ``machine_addresses`` is not valid.
+        """
+        inventory = self._inventory
+        variables = inventory.variables(host)
+        if VARIABLE in variables:
+            yield from _declared(host, scope[VARIABLE])
+            return
+        own_variables = _host_variables(inventory, host)
+        for name, written in variables.items():
+            key = (name, id(written))
+            if is_new := key not in self._written:
+                is_plain = not _may_render_address(str(name), written)
+                # The value itself is kept, so that no other one gets its ID.
+                self._written[key] = written, self._find(name, written) if is_plain else None
+            found = plain = self._written[key][1]
+            if found is None:
+                found = self._find(name, _rendered(name, scope))
+            if is_new or plain is None:
+                yield from (address.claim for address in found if address.claim)
+            if is_new and plain:
+                self._written[key] = written, [address for address in plain if not address.claim]
+            for text, path, claim in found:
+                is_of_host = name in own_variables
+                if not claim and (why := _evidence(path, str(host.name), is_of_host=is_of_host)):
+                    yield Claim(str(host.name), text, ".".join(path), why)
+
+    def _find(self, name: str, value: Any) -> list[_Address]:
+        found = []
+        for path, leaf in _leaves((str(name),), value):
+            if address := as_address(_without_port(leaf)):
+                named, claim = _named_host(self._inventory, path), None
+                if named.host and _is_own_address(named.rest):
+                    claim = Claim(named.host, address, ".".join(path), Evidence.OF_HOST)
+                found.append(_Address(address, path, claim))
+        return found
 
 
 def owners(all_claims: list[Claim], servers: Mapping[str, str]) -> dict[str, dict[str, str]]:
@@ -180,11 +211,13 @@ def _host_variables(inventory: Inventory, host: Host) -> set[str]:
     }
 
 
-def _rendered(name: str, written: Any, scope: Mapping[str, Any]) -> Any:
-    """Render a variable only if it can hold an address. Others may have lookups with effects."""
+def _may_render_address(name: str, written: Any) -> bool:
+    """Return whether to render a variable. Others may have lookups with effects."""
     leaves = _leaves((name,), written)
-    if not any(_is_own_address(path) and _needs_rendering(value) for path, value in leaves):
-        return written
+    return any(_needs_rendering(value) and _is_own_address(path) for path, value in leaves)
+
+
+def _rendered(name: str, scope: Mapping[str, Any]) -> Any:
     try:
         return scope[name]
     except TemplateError:  # It needs facts, or the variables of a play.
@@ -226,6 +259,7 @@ def _says_own(word: str) -> bool:
     return bool(_OWN.fullmatch(word) or _ADDRESS.fullmatch(word))
 
 
+@lru_cache(maxsize=4096)
 def _is_own_address(path: KeyPath, host: str = "") -> bool:
     """Return whether a variable can hold the address of its host, as ``db_ip`` can for db1."""
     words = _words(path)

@@ -39,6 +39,7 @@ def drivers_view(cluster: Cluster) -> ClusterSpec:
         options,
         identity,
         cluster.declaration.shared_names,
+        plain_names=frozenset(cluster.declaration.plain_names),
     )
 
 

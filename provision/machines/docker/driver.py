@@ -105,7 +105,7 @@ class DockerDriver:
     ) -> None:
         if problems := self.check():
             raise unusable_engine_error(problems[0])
-        check_shape(self._engine.info, specs)
+        check_shape(self._engine.info, specs, cluster.plain_names)
         staying = {machine.name for machine in self.machines(cluster)}.difference(replaced)
         docker_network.check(self._engine, cluster, max((spec.index for spec in specs), default=1))
         for spec in specs:
@@ -205,7 +205,7 @@ class DockerDriver:
                 container.stop(timeout=_STOP_TIMEOUT)
 
     def check_resize(self, cluster: ClusterSpec, specs: Sequence[MachineSpec]) -> None:
-        check_shape(self._engine.info, specs)
+        check_shape(self._engine.info, specs, cluster.plain_names)
         for spec in specs:
             if container := self._find(cluster, spec.name):
                 limits.require_room(container, spec)

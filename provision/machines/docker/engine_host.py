@@ -2,8 +2,8 @@
 
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -101,17 +101,23 @@ def _run_script(engine: Engine, image: str) -> str:
 MINIMUM_MEMORY = 256
 """The memory in MiB for systemd, sshd and Docker. Nodes of a cluster need more, for Consul."""
 
+_IDLE_MEMORY = 64
+"""MiB. A container with systemd and sshd uses about half of this."""
+
 _LARGER_HOST = f"use a host with more memory, because a node needs {MIN_MEMORY} MiB"
 
 # Storage drivers that can limit the size of a container's file system.
 _DRIVERS_WITH_QUOTA = ("btrfs", "zfs", "devicemapper")
 
 
-def check_shape(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
+def check_shape(
+    info: Mapping[str, Any], specs: Sequence[MachineSpec], idle: Collection[str] = ()
+) -> None:
     """Check that the Engine's host has enough resources for the machines.
 
     Parameters:
         info: response of the Engine's ``GET /info``.
+        idle: the containers that start no programs of their own. Their memory is only a limit.
 
     Raises:
         DoesNotFit: the host is too small. The message contains the available resources.
@@ -120,6 +126,7 @@ def check_shape(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
     for spec in specs:
         _check_minimum(spec)
     capacity = Capacity.of(info)
+    specs = [replace(spec, memory=_IDLE_MEMORY) if spec.name in idle else spec for spec in specs]
     cpus = max((spec.cpus for spec in specs), default=0)
     memory = sum(spec.memory for spec in specs)
     if cpus > capacity.cpus:

@@ -10,7 +10,7 @@ import hashlib
 import json
 import shutil
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -44,6 +44,8 @@ from provision.transport.pool import SessionPool
 
 MOST_ENTRIES = 3
 LIFETIME = 86400
+MARK = "since"
+"""The file in a kept cluster that allows `--since` to replace its machines."""
 
 _SNAPSHOT = "revision"
 _SHORTEST_BUILD = 6.0
@@ -60,10 +62,15 @@ class Unusable(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """The place of one revision's machines. Only ``entry`` may create one."""
+    """The place of one revision's machines. Only ``entry`` and ``kept_entry`` may create one.
+
+    Parameters:
+        cache: provision's cache, if that is not the folder above the workspace.
+    """
 
     store: ClusterStore
     folder: Path
+    cache: Path | None = None
 
     @property
     def _record(self) -> Path:
@@ -82,23 +89,27 @@ class Entry:
         return _SNAPSHOT in snapshot_files.names(self.store) and self._stamps.exists()
 
     def restore(
-        self, replacements: Sequence[tuple[str, str]], fresh: Record | None
+        self, replacements: Sequence[tuple[str, str]], fresh: Callable[[], Record | None]
     ) -> Baseline | None:
         """Bring the machines back. None means that they must be built.
 
         Parameters:
-            fresh: has the packages that a machine gets today.
+            fresh: waits for the record of the packages that a machine gets today.
         """
         if self.has_snapshot:
             try:
-                return self._restored(self.read(fresh), replacements)
+                baseline = self._restored(self.read(), replacements)
             except (Unusable, ProvisionError) as error:  # Docker may have lost it, or its subnet.
-                inform(clean(Notice.note(f"the cached machines are not used: {error}")))
+                obstacle = str(error)
+            else:
+                if not (obstacle := other_version(baseline.record, fresh())):
+                    return baseline
+            inform(clean(Notice.note(f"the cached machines are not used: {obstacle}")))
         self._stamps.unlink(missing_ok=True)
         _remove_cluster(self.store)
         return None
 
-    def read(self, fresh: Record | None) -> Record:
+    def read(self) -> Record:
         """Return the record, if a new build would give the same. Raises Unusable."""
         try:
             content, saved = self._record.read_bytes(), json.loads(self._stamps.read_bytes())
@@ -110,21 +121,22 @@ class Entry:
         for name, stamp in inputs.stamps(old.paths, old.variables).items():
             if saved.get(name) != stamp:
                 raise Unusable(f"{name} has changed")
-        for name in _other_versions(old.machines, fresh.machines if fresh else {}):
-            raise Unusable(f"new machines get another version of {name}")
         return old
 
     def write(self, old: Record) -> None:
         """Store a record with the present state of what its runs have read."""
         old = replace(old, paths=[path for path in old.paths if self._is_input(Path(path))])
         content = old.dump()
+        self.folder.mkdir(parents=True, exist_ok=True)
         whole_file.write(self._record, content)
         stamps = inputs.stamps(old.paths, old.variables) | {"": _digest(content.encode())}
         whole_file.write(self._stamps, json.dumps(stamps))
 
     def _is_input(self, path: Path) -> bool:
         """Return false for provision's state, compiled templates and guard, which runs touch."""
-        cache = self.store.root.parent.resolve()
+        cache = (self.cache or self.store.root.parent).resolve()
+        if self.cache and path.is_relative_to(self.store.root.resolve()):
+            return False
         if path.is_relative_to(cache):
             return path.is_relative_to(cache / "galaxy") or path.name == "rehearsal-seed"
         with suppress(OSError):
@@ -197,6 +209,11 @@ def entry(key: str) -> Iterator[Entry | None]:
                     reserved.release()
 
 
+def kept_entry(store: ClusterStore, key: str) -> Entry:
+    """Return the entry in a cluster that the user keeps. `down` removes it with the cluster."""
+    return Entry(store, store.directory / f"{MARK}-{key[:16]}", cache_directory())
+
+
 def clear() -> None:
     """Remove all entries that no command uses."""
     _prune(cache_directory() / "since", "", lifetime=-1)
@@ -259,6 +276,12 @@ def why_not_cached(old: Record) -> str:
     if any(machine.unread for state in old.states for machine in state.machines.values()):
         return "a program that has not answered"
     return ", ".join(old.unrecorded)
+
+
+def other_version(old: Record, fresh: Record | None) -> str:
+    """Return a line about a package that new machines get in another version, or ""."""
+    names = _other_versions(old.machines, fresh.machines if fresh else {})
+    return next((f"new machines get another version of {name}" for name in names), "")
 
 
 def _other_versions(old: Machines, fresh: Machines) -> Iterator[str]:

@@ -59,10 +59,11 @@ class Measurement(Witness):
         failure_of_old, failure_if_new: the ``screened`` output of a build that has failed.
     """
 
-    def __init__(self, revision: Revision, *, knows_secrets: bool) -> None:
+    def __init__(self, revision: Revision, *, knows_secrets: bool, is_kept: bool = False) -> None:
         """``knows_secrets`` is false if another runner reads the vault and ``no_log``."""
         super().__init__(revision.root)
         self.revision, self._knows_secrets = revision, knows_secrets
+        self._is_kept = is_kept
         self.old: Baseline | None = None
         self.fresh: Record | None = None
         self.failure_of_old = self.failure_if_new = ""
@@ -92,6 +93,10 @@ class Measurement(Witness):
         run = super().new_run(command)
         run.before_report = partial(self._screen_outcomes, run)
         return run
+
+    @property
+    def has_kept_cluster(self) -> bool:
+        return self._is_kept
 
     def screened(self, text: str) -> str:
         """Return the output of a program without what is not public."""
@@ -257,7 +262,9 @@ class Measurement(Witness):
         if not self._knows_secrets:
             yield "no content is shown, because ansible-playbook does not say what is secret"
         elif unused := grouping.names(self._unread_edits()):
-            yield f"the playbook has not read these edited files: {unused}"
+            has_all = not (self.absentees and self.rehearsal.absent)
+            reader = "the playbook has" if has_all else "the runs on these hosts have"
+            yield f"{reader} not read these edited files: {unused}"
 
     def _unread_edits(self) -> list[str]:
         read = {*self.played.paths, *(self.fresh.played if self.fresh else ())}
@@ -275,11 +282,12 @@ class Measurement(Witness):
             if tags:
                 notes.append(f"{option} {','.join(tags)} leaves out tasks")
         screen = Screen(self.evidence.secrets())
+        absent = [host for server in self.rehearsal.absent for host in server.hosts]
         return replace(
             report,
             notes=notes,
             differences=list(map(screen.without_known, self.trial.differences)),
-            unmeasured_hosts=[host for server in self.rehearsal.absent for host in server.hosts],
+            unmeasured_hosts=self.absentees.unmeasured if self.absentees else absent,
             failure_of_revision=self.failure_of_old,
         )
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from provision import outside
 from provision.commands.variables import parse_extra_vars
+from provision.errors import ProvisionError
 from provision.inventory.rehearsal import Rehearsal
 from provision.rehearsal import settings
 from provision.rehearsal.changes import inputs, record
@@ -61,15 +62,14 @@ class Witness(Observer):
                 yield
 
     def new_run(self, record: CommandRecord) -> PlaybookRun:
-        def witness(turn: Turn) -> None:
-            self._outer.add_opened(self.played.opened.copy())  # before the result is shown
-            self.evidence(turn)
-            self.inputs.add_turn(turn)
-
         run = super().new_run(record)
-        run.witness = witness
         self._during_run.enter_context(self.played.recording())
         return run
+
+    def witness(self, turn: Turn) -> None:
+        self._outer.add_opened(self.played.opened.copy())  # before the result is shown
+        super().witness(turn)
+        self.inputs.add_turn(turn)
 
     def state(self) -> State:
         self._during_run.close()
@@ -114,6 +114,9 @@ class Recording(Witness):
         self._states.append(self.state())
 
     after_second_run = after_first_run
+
+    def suggest_shell(self, error: ProvisionError) -> None:
+        """Do nothing, because a worker keeps no machine that has failed."""
 
     def excuses(self, task: TaskRecord, host: str) -> bool:
         self._repeating_tasks.append(self.evidence.identities(task, host))

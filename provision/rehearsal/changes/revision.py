@@ -107,6 +107,12 @@ class Revision:
         """Return the files of the working tree that the commit lacks, or has in another form."""
         return sorted(filter(Path.is_file, _edited(self.root, self.commit)))
 
+    def edited_names(self) -> list[str]:
+        """Return the new, changed and deleted files and links, relative to the root."""
+        return sorted(
+            {str(path.relative_to(self.root)) for path in _edited(self.root, self.commit)}
+        )
+
     def _take_times(self, target: Path) -> None:
         """Give the unedited files the times of the working tree, which templates and rsync use."""
         for path in set(files_of(self.root)).difference(self.edited()):

@@ -10,6 +10,10 @@ def run(context: TaskContext) -> Result:
     parents = [str(parent).replace(" ", "-") for parent in context.args["parents"]]
     with context.run.lock:
         changed = context.run.inventory.add_group(group, [context.host], parents)
+        if stand_ins := context.run.options.stand_ins:
+            for host in stand_ins.followers_of(context.host):
+                own = stand_ins.translated(group, host, context.host, "")
+                context.run.inventory.add_group(own, [host], parents)
         context.run.refresh_groups()
     return {"changed": changed, "add_group": group, "parent_groups": parents}
 

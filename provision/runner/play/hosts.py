@@ -18,8 +18,9 @@ def matching_hosts(run: RunState, play: Play) -> list[str]:
         run.warn_of_name(name, hint, play.at)
     if run.inventory.left_out:
         _note_left_out(run, play)
-    if run.limited is not None:
-        names = [name for name in names if name in run.limited]
+    if (limited := run.limited) is not None:
+        stand_ins = run.options.stand_ins
+        names = [name for name in names if name in limited or (stand_ins and name in stand_ins)]
     return names
 
 

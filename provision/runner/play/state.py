@@ -74,7 +74,7 @@ class PlayState:
             play, self.directory, run.templar, self.scope, run.warn_unless_strict
         )
         # The lists in `magic` stay the same objects, so that scopes see changes.
-        self._active: list[str] = run.available(self.hosts)
+        self._active: list[str] = run.as_seen(self.hosts)
         self._active_batch: list[str] = []
         self.magic: dict[str, Any] = {
             "ansible_play_name": play.name,
@@ -250,15 +250,15 @@ class PlayState:
 
     # hosts
 
-    def begin_batch(self, batch: Sequence[str], size: int) -> None:
+    def begin_batch(self, batch: Sequence[str], whole: Sequence[str]) -> None:
         """Put the hosts of a batch at the start of the play.
 
         Parameters:
-            size: The number of hosts, including those that failed in earlier plays.
+            whole: Also has the stand-ins, and the hosts that failed in earlier plays.
         """
         self.batch = list(batch)
-        self.batch_size = size
-        self._active_batch[:] = batch
+        self.batch_size = len(self.run.without_stand_ins(whole))
+        self._active_batch[:] = self.run.as_seen(whole)
         force = self.play.force_handlers
         force = self.run.options.force_handlers if force is None else as_bool(force)
         self.cursors = {}
@@ -311,7 +311,7 @@ class PlayState:
         """Update ``ansible_play_hosts`` after the inventory was read again."""
         self.hosts[:] = matching_hosts(self.run, self.play)
         self._host_names = set(self.hosts)
-        self._active[:] = self.run.available(self.hosts)
+        self._active[:] = self.run.as_seen(self.hosts)
 
     # tasks and handlers
 

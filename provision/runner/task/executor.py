@@ -46,6 +46,10 @@ _MISSING = object()
 _WITH_MODULES = (
     "assemble", "copy", "gather_facts", "package", "synchronize", "template", "unarchive", "uri",
 )  # fmt: skip
+_WITHOUT_CONNECTION = (
+    "add_host", "assert", "debug", "fail", "group_by", "include_role", "include_tasks",
+    "include_vars", "meta", "pause", "set_fact", "set_stats", "validate_argument_spec",
+)  # fmt: skip
 _REFUSE_AT_ONCE = ACTIONS.difference(_WITH_MODULES)
 """The actions that check their arguments themselves, so that ``failed_when`` has no say."""
 
@@ -246,6 +250,8 @@ class TaskExecutor:
                 self.preparation.delegate_scope(scope, item)
             return results.skipped_by(condition)
         scope = self.preparation.delegate_scope(scope, item)
+        if self._has_absent_delegate():
+            return {"changed": False, "skipped": True, "skip_reason": "The host has no machine"}
         try:
             context = self.preparation.context(scope, item)
         except ArgumentsRefused as error:
@@ -282,6 +288,13 @@ class TaskExecutor:
             context = self.preparation.context(scope, item, arguments)
         result.update(attempts=retries, failed=True)
         return result
+
+    def _has_absent_delegate(self) -> bool:
+        stand_ins, delegate = self._run.options.stand_ins, self.preparation.delegate
+        if stand_ins is None or delegate is None or self.task.action in _WITHOUT_CONNECTION:
+            return False
+        gathers_facts = self.task.action in ("gather_facts", "setup")
+        return stand_ins.skips(delegate.name, gathers_facts=gathers_facts)
 
     def _retries(self, scope: Scope) -> int:
         default = DEFAULT_RETRIES if self.task.until else 0

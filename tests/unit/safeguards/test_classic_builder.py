@@ -41,7 +41,9 @@ def test_a_syntax_line_needs_no_registry(lab, monkeypatch, on_manager, text, is_
     monkeypatch.setattr(builds, "_has_buildkit", lambda _: True)
     monkeypatch.setattr(builds, "_run_client", client)
     monkeypatch.setattr(builds, "_run_buildkit", Mock(side_effect=TaskFailed("BuildKit failed")))
-    monkeypatch.setattr(builds, "build_on_engine", lambda _, name, __: lab.push(name, "classic"))
+    monkeypatch.setattr(
+        builds, "build_on_engine", lambda _, name, __, **options: lab.push(name, "classic")
+    )
     Path("Dockerfile").write_text(text)
     option = "--build-on-manager" if on_manager else "--build"
     line = f"{lab.compose(web=WEB | {'build': '.'})} {option}"
