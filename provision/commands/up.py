@@ -53,6 +53,7 @@ def up_request(options: UpOptions, invocation: Invocation) -> UpRequest:
         project=project,
         variables=variables,
         wait=options.timeout,
+        names_absent=not options.is_chosen,
     )
 
 

@@ -10,6 +10,7 @@ class UpOptions:
     Parameters:
         node_releases, driver_options: texts of the form NAME=VALUE.
         playbook_folder: the folder whose group_vars and host_vars apply to a rehearsal.
+        is_chosen: the limit is from provision, and not from the user.
     """
 
     servers: tuple[str, ...] = ()
@@ -17,6 +18,7 @@ class UpOptions:
     rehearse: bool | None = None
     limit: str | None = None
     playbook_folder: str | None = None
+    is_chosen: bool = False
     nodes: int | None = None
     managers: int | None = None
     cpus: float | None = None

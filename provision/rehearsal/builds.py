@@ -42,11 +42,13 @@ class _Build:
     Parameters:
         checkout: the top of the project's repository.
         replacements: only a revision has them; see ``Witness``.
+        kept: the value of --on.
     """
 
     rehearsal: RehearsalRequest
     checkout: Path
     replacements: Sequence[tuple[str, str]] = ()
+    kept: str | None = None
 
 
 @contextmanager
@@ -54,7 +56,9 @@ def of_working_tree(
     rehearsal: RehearsalRequest, given: Invocation, revision: Revision
 ) -> Iterator[Callable[[], Record]]:
     """Start to play once on a throwaway cluster, and yield the result of ``_started``."""
-    build = _Build(rehearsal.changing(on=None, no_idempotence=True), revision.root)
+    build = _Build(
+        rehearsal.changing(on=None, no_idempotence=True), revision.root, kept=rehearsal.options.on
+    )
     with _started(build, replace(given, named=None), Path.cwd(), os.environ) as finish:
         yield finish
 
@@ -143,7 +147,9 @@ def _build(build: _Build, invocation: Invocation) -> Record | Turn | _TooLarge:
     try:
         with termination_as_interrupt(), invocation.open_output() as output:
             is_old = bool(build.replacements)
-            recording = Recording(build.checkout, build.replacements, output, is_revision=is_old)
+            recording = Recording(
+                build.checkout, build.replacements, output, is_revision=is_old, kept=build.kept
+            )
             with recording.inputs.recording():
                 rehearse_turn(build.rehearsal, invocation, recording)
     except NeedsMoreHosts as more:

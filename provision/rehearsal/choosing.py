@@ -157,6 +157,7 @@ def _survey(order: _Order, invocation: Invocation, servers: Sequence[Server]) ->
         [folder.absolute() for folder in configured.roles_path],
         collections,
         variables.mentions,
+        frozenset(variables.names),
         variables.busy_groups,
     )
     reader.complete(plays, project)

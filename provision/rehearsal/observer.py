@@ -73,6 +73,8 @@ class Observer:
         self.evidence(turn)
         if self.absentees and turn.result.get("failed"):
             self.absentees.note_failure(all_text([turn.arguments, turn.result]))
+        if self.absentees and turn.task.settings.delegate_to and not turn.is_local:
+            self.absentees.note_delegate(turn.host)
 
     def require_machines(self) -> None:
         """Raise NeedsMoreHosts if the runs have needed hosts that can still get a machine."""

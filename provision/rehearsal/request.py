@@ -134,6 +134,7 @@ def _with_machines(request: RehearsalRequest, invocation: Invocation) -> TrialOp
     choice, turn = request.choice, request.turn
     if choice and turn and len(turn.servers) < len(choice.hosts):
         limit = ",".join(choice.hosts[name][0] for name in turn.servers)
+        up = replace(up, is_chosen=True)
     up = replace(up, rehearse=True, limit=limit, playbook_folder=playbook_folder(request))
     return replace(request.options, up=up)
 

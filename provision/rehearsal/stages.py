@@ -106,7 +106,8 @@ def _play_twice(
         servers = (replace(own, absence=absentees.absence(own)) for own in rehearsal.servers)
         rehearsal = replace(rehearsal, servers=tuple(servers))
         trial = trial.playing(stand_ins=absentees)
-    if absent := [f"!{host}" for server in rehearsal.absent for host in server.hosts]:
+    without_machine = (host for server in rehearsal.absent for host in server.hosts)
+    if absent := [f"!{host}" for host in without_machine if host not in (observer.absentees or ())]:
         trial = trial.playing(limit=",".join([given.limit or "all,localhost", *absent]))
     hosts = [host for server in rehearsal.imitated for host in server.hosts]
     changes = []

@@ -69,7 +69,7 @@ class RunOptions:
         rehearsal: Set if the hosts have the names of real ones. ``fetch`` then replaces only these
             files.
         password_store: Replaces the stored passwords of real hosts.
-        stand_ins: The hosts that the limit leaves out, but that a real run would have.
+        stand_ins: The hosts on which a real run would have tasks, but this one has none.
         config_file: The ansible.cfg that these options follow.
         hides_secrets: Hide the values of vaults and prompts in all events, and the diffs of tasks
             that use them.

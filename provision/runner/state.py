@@ -182,10 +182,10 @@ class RunState:
 
     # hosts
 
-    def available(self, hosts: Iterable[str]) -> list[str]:
+    def available(self, hosts: Sequence[str]) -> list[str]:
         """Return the hosts that have not failed, are reachable, and match ``--limit``."""
         lost_hosts = self.failed | self.unreachable
-        limited = self.limited
+        limited, hosts = self.limited, self.without_stand_ins(hosts)
         return [h for h in hosts if h not in lost_hosts and (limited is None or h in limited)]
 
     def without_stand_ins(self, hosts: Sequence[str]) -> Sequence[str]:

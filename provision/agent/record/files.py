@@ -18,6 +18,7 @@ DPKG_RUNS = "/var/lib/provision/dpkg-runs"
 
 _NOT_LISTED = re.compile(
     r"/(dev|lost\+found|proc|run|sys|tmp|var/tmp)|/var/lib/(apt|containerd|docker|dpkg|provision.*)"
+    r"|/usr/lib/provision-simulation|/usr/local/lib/provision-rehearsal-network"
 )
 _NOT_READ = ("/var/log/", "/var/cache/")
 _MERGED = ("/bin/", "/lib/", "/lib64/", "/sbin/")
@@ -132,7 +133,8 @@ class _Reader:
         for pattern, old, new in self._replacements:
             if old in content:
                 content = pattern.sub(new.replace(b"\\", b"\\\\"), content)
-        outline = _digest(_GENERATED.sub(b"", content))
+        # The search takes most of the time, and a package ships nothing that a machine generates.
+        outline = _digest(content if file.is_original else _GENERATED.sub(b"", content))
         file = file._replace(content=_digest(content), outline=outline)
         largest = _LARGEST_STATE if path.startswith("/var/lib/") else self._room
         if file.is_private or len(content) > min(largest, self._room) or self._has_acl(path):

@@ -1,6 +1,7 @@
 """Read the machines of a rehearsal, and store the result for another process."""
 
 import json
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, astuple, dataclass, field, fields
 from ipaddress import ip_network
@@ -17,6 +18,8 @@ from provision.rehearsal.health import Problem
 from provision.rehearsal.secrecy import Secrets, words_of
 from provision.report.changes import CLUSTER
 from provision.transport.pool import SessionPool
+
+_GENERATED_NAME = re.compile(r"[a-z]+-[0-9a-f]{10,}")
 
 type Machines = Mapping[str, MachineRecord]
 """The machines by name. ``CLUSTER`` has what the members of a swarm or of Consul share."""
@@ -122,17 +125,19 @@ def take(
     replacements: Sequence[tuple[str, str]] = (),
     *,
     names: Collection[str] | None = None,
+    kept: str | None = None,
 ) -> dict[str, MachineRecord]:
     """Return the records of machines, and that of the cluster if ``names`` is None.
 
     Parameters:
         replacements: more pairs of a text in files and its substitute.
+        kept: the name of the cluster with which these machines are compared, if the user chose it.
 
     Raises:
         MachineError: a machine cannot be read. Its record is not empty, but unknown.
     """
     machines = cluster.as_machines()
-    pairs = [*replacements, *_own_values(machines)]
+    pairs = [*replacements, *_own_values(machines, kept)]
 
     def read(node: Node) -> tuple[MachineRecord, Any]:
         token = tokens.management if tokens and node.name in cluster.declaration.names else ""
@@ -183,12 +188,19 @@ def _machine(listing: Mapping[str, File], parts: Iterable[Mapping[str, Section]]
     return MachineRecord(listing, sections, unread)
 
 
-def _own_values(machines: Cluster) -> list[tuple[str, str]]:
+def _own_values(machines: Cluster, kept: str | None) -> list[tuple[str, str]]:
     """Return the values that another cluster of the same inventory would not have."""
     addresses = [(node.address, f"<address of {node.name}>") for node in machines.nodes]
     addresses += network_values(machines.subnet) if machines.subnet else []
     key = machines.store.ensure_keypair().split()[1]
-    return [*addresses, (key, "<key of the cluster>"), (machines.name, "<cluster>")]
+    return [*addresses, (key, "<key of the cluster>"), *name_values(machines.name, kept)]
+
+
+def name_values(name: str, kept: str | None) -> list[tuple[str, str]]:
+    """Return the substitute for a cluster's name. A chosen one, such as `try`, is in many files."""
+    if not _GENERATED_NAME.fullmatch(name):
+        return []
+    return [(name, kept if kept and not _GENERATED_NAME.fullmatch(kept) else "<cluster>")]
 
 
 def network_values(subnet: str) -> list[tuple[str, str]]:

@@ -41,6 +41,7 @@ class Witness(Observer):
     def __init__(self, checkout: Path, replacements: Sequence[tuple[str, str]] = ()) -> None:
         super().__init__()
         self.checkout, self.replacements, self.inputs = checkout, replacements, Inputs()
+        self._kept: str | None = None
         self.played, self._during_run = Inputs(), ExitStack()
         self._files = files = files_of(checkout)
         names = (str(file.relative_to(checkout)) for file in files)
@@ -74,7 +75,7 @@ class Witness(Observer):
     def state(self) -> State:
         self._during_run.close()
         problems = self.problems()  # This waits until the machines are at rest.
-        return State(record.take(self.cluster, self.replacements), problems)
+        return State(record.take(self.cluster, self.replacements, kept=self._kept), problems)
 
     def secrets(self) -> Secrets:
         required = inputs.texts(inputs.of_requirements(self.inputs.paths))
@@ -87,6 +88,7 @@ class Recording(Witness):
 
     Parameters:
         is_revision: the machines are only a starting point, so nothing has to work on them.
+        kept: as for ``record.take``.
     """
 
     def __init__(
@@ -96,8 +98,10 @@ class Recording(Witness):
         progress: Subscriber,
         *,
         is_revision: bool,
+        kept: str | None = None,
     ) -> None:
         super().__init__(checkout, replacements)
+        self._kept = kept
         self._progress, self._is_revision = progress, is_revision
         self._states: list[State] = []
         self._repeating_tasks: list[list[str]] = []

@@ -7,10 +7,11 @@ from pathlib import Path
 
 from provision.inventory import substitutes
 
-_DOCUMENT = re.compile(
+_NOTICE = re.compile(
     r"(?i)(.*/)?(readme|licen[cs]e|copying|copyright|changelog|contributing|authors|codeowners)"
-    r"([.-][\w.-]+)?|.*\.(md|rst|adoc)|docs?/.*"
+    r"(\.(md|rst|txt|adoc))?"
 )
+_PAGE = re.compile(r"(?i).*\.(md|rst|adoc)|docs?/.*")
 _OF_TOOLS = re.compile(
     r"(.*/)?(\.(github|gitlab|circleci|vscode|idea)/.*|molecule/.*|renovate\.json|mkdocs\.yml"
     r"|\.(gitignore|editorconfig|ansible-lint.*|yamllint.*|pre-commit.*|travis\.yml|gitlab-ci\.yml))"
@@ -34,7 +35,12 @@ def is_for_all(name: Path) -> bool:
 
 def is_document(name: Path) -> bool:
     """Return whether a file is for readers or for other tools, unless a play names it."""
-    return any(pattern.fullmatch(name.as_posix()) for pattern in (_DOCUMENT, _OF_TOOLS))
+    return is_about_project(name) or bool(_PAGE.fullmatch(name.as_posix()))
+
+
+def is_about_project(name: Path) -> bool:
+    """Return whether a document is one from which no program builds anything, such as a site."""
+    return any(pattern.fullmatch(name.as_posix()) for pattern in (_NOTICE, _OF_TOOLS))
 
 
 def is_aside(name: Path) -> bool:

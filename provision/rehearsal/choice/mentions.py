@@ -33,7 +33,11 @@ _HOSTVARS = re.compile(
 _OWN_HOST = re.compile(r"\s*\[\s*(inventory_hostname|.localhost.)\s*\]|\.localhost")
 _MEMBERSHIP = re.compile(rf"\binventory_hostname\s+(not\s+)?in\s+\(?groups(?={_KEY})")
 _GROUPS = re.compile(rf"""(?<![\w.'"])groups\b(?!\s*=[^=])(?:{_KEY}(?![\w-]|['"]?\s*[~+(]))?""")
-_ALL_VARIABLES = re.compile(r"(?<![\w./])(vars|varnames)\b(?!/)")
+_BY_NAME = re.compile(
+    r"""(?<![\w./])(?:vars|varnames)\b(?!/|['"]\s*,\s*\*\w+\(['"][\w.]*varnames)"""
+    r"""(?:(?:['"]\s*,|\[)\s*['"]\^?(\w{3,})\$?['"](?!\s*,\s*['"]))?"""
+)
+"""A variable that is read by its name, and the beginning of that name if it is written out."""
 _ALL_GROUPS = re.compile(r"(?<!\bin )\bgroup_names\b|\bfor\b.*\bgroup_names\b")
 _PLAY_HOSTS = re.compile(r"\b(ansible_)?play_(hosts|hosts_all|batch)\b")
 _PIPE = re.compile(r"""['"](ansible\.builtin\.)?(pipe|lines)['"]""")
@@ -86,6 +90,7 @@ class Mentions:
 
     Parameters:
         words: the variables.
+        fragments: parts of the names of more variables. An empty one stands for all.
         names: what could be the name of a host or a group.
         paths, roles, new_groups: patterns, in which ``*`` stands for a template.
         assigned: the variables that tasks set.
@@ -97,6 +102,7 @@ class Mentions:
     """
 
     words: set[str] = field(default_factory=set)
+    fragments: set[str] = field(default_factory=set)
     names: set[str] = field(default_factory=set)
     paths: set[str] = field(default_factory=set)
     roles: set[str] = field(default_factory=set)
@@ -178,8 +184,7 @@ class Mentions:
         self.names.update(_NAME.findall(text))
         groups = {name or ANY for name in _GROUPS.findall(_MEMBERSHIP.sub("", text))}
         self.groups |= groups | ({ANY} if "inventory_hostnames" in words else set())
-        if _ALL_VARIABLES.search(text):
-            self.words.add(ANY)
+        self.fragments.update(_BY_NAME.findall(text.replace("ansible.builtin.", "")))
         if _ALL_GROUPS.search(text):
             self.traits.add(Trait.READS_GROUP_NAMES)
         if _PLAY_HOSTS.search(text):
@@ -198,6 +203,9 @@ class Mentions:
     def _add_hostvars(self, match: re.Match[str], nearby: set[str], groups: set[str]) -> None:
         """Add one use of ``hostvars``. Without a key, it may lead to the ``nearby`` words."""
         key = match["extracted"] or match[3]
+        if key and re.match(r"""['"]\s*[~+%.]""", match.string[match.end() :]) and not is_fact(key):
+            self.fragments.add(key)
+            key, nearby = None, {ANY}
         keys = {key} if key else {ANY} if match["filter"] else nearby
         if match["host"] and _OWN_HOST.fullmatch(match["host"]):
             self.words |= set() if key else {ANY}
@@ -237,6 +245,8 @@ class Mentions:
             self.traits.add(Trait.OWN_DELIMITERS)
         if is_local or not task.keys().isdisjoint(("fetch", "pause", "synchronize", "vars_prompt")):
             self.traits.add(Trait.USES_CONTROLLER)
+        if not task.keys().isdisjoint(("with_vars", "with_varnames")):
+            self.fragments.add("")
         if "with_inventory_hostnames" in task:
             self.groups.add(ANY)
         self._add_results(task)

@@ -69,6 +69,7 @@ class Project:
     roles_path: Sequence[Path]
     collections: Collections
     variables: Mapping[str, Mentions]
+    variable_names: frozenset[str]
     busy_groups: frozenset[str]
 
 
@@ -129,6 +130,15 @@ class Reader:
     def variables(self, names: Iterable[str]) -> Iterator[Mentions]:
         known = self._project.variables
         return (known[name] for name in (known if ANY in names else names) if name in known)
+
+    def named(self, fragments: Iterable[str]) -> set[str]:
+        """Return the variables that have one of some texts in their names."""
+        return {
+            str(name) if fragment else ANY
+            for fragment in fragments
+            for name in (*self._project.variable_names, fragment)
+            if fragment in str(name)
+        }
 
     def roles(self, pattern: str, play: Play) -> list[Path] | None:
         """Return the folders of the roles that a name can stand for, or None if one is missing."""
@@ -276,8 +286,9 @@ class _Search:
             for pattern in self._new(sorted(mentions.roles), "role"):
                 self._add_roles(reader, pattern)
         for mentions, folders in queue:
-            words = mentions.words | mentions.of_others
-            for variable in reader.variables(words):
+            named = reader.named(mentions.fragments)
+            play.mentions.words |= named
+            for variable in reader.variables(named | mentions.words | mentions.of_others):
                 self.add(variable, [])
             places = folders or sorted(play.roles)  # Any role can use a variable's value.
             for pattern in self._new(mentions.paths, *places):

@@ -48,6 +48,7 @@ class Absentees:
         }
         self._read: dict[str, None] = {}
         self._delegates: dict[str, None] = {}
+        self._served: dict[str, None] = {}
         self._contacted: dict[str, None] = {}
         self._replacements = cache(self._find_replacements)
 
@@ -106,6 +107,10 @@ class Absentees:
         (self._read if gathers_facts else self._delegates)[host] = None
         return True
 
+    def note_delegate(self, host: str) -> None:
+        """Remember a host with a machine on which a task of another host has run."""
+        self._served[host] = None
+
     def note_failure(self, text: str) -> None:
         """Remember the hosts that a failed task or service names, as it may have called them."""
         hosts = (self._by_address.get(token) for token in _TOKEN.findall(text.lower()))
@@ -153,6 +158,8 @@ class Absentees:
                 f"the facts of {grouping.names(others)} are those of a host of another kind, with "
                 "their own names and addresses, because their kinds are too many"
             )
+        if self._servers and (served := grouping.names(self._in_order(self._served))):
+            yield f"only hosts that have a machine have delegated their tasks to {served}"
         if self._delegates:
             hosts = grouping.names(self._in_order(self._delegates))
             yield f"the tasks that are delegated to {hosts} did not run, because these are too many"

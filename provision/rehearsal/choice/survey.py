@@ -114,8 +114,12 @@ class Edit:
             for name in self.names
             if Trait.ASKS_GIT in traits
             or play.reads(self.root / name)
-            or (runs_programs and not self._is_for_ansible(name))
+            or (runs_programs and self._may_feed_programs(name))
         ]
+
+    def _may_feed_programs(self, name: str) -> bool:
+        is_known = layout.is_about_project(Path(name)) or layout.is_for_all(Path(name))
+        return (self.root / name).exists() and not (is_known or self._is_for_ansible(name))
 
     def is_explained(self, name: str) -> bool:
         """Return whether a file reaches only the plays that name it, or whose values it changes."""

@@ -80,6 +80,7 @@ class Variables:
         groups_of_all: the groups to which --group adds every machine.
 
     Attributes:
+        names: those of all variables.
         mentions: what the definitions of each variable mention.
     """
 
@@ -105,6 +106,7 @@ class Variables:
         self._texts: dict[int, tuple[Any, bytes]] = {}
         self._hidden_content = cache(self._read_hidden_content)
         self.mentions: dict[str, Mentions] = defaultdict(Mentions)
+        self.names: set[str] = set()
         self._own: dict[str, set[str]] = defaultdict(set)
         self._hidden: dict[str, list[bytes]] = defaultdict(list)
         self._names_for_one: dict[str, set[str]] = defaultdict(set)
@@ -130,6 +132,7 @@ class Variables:
                         self._add_layer(seen.setdefault(id(layer), layer), is_of_host=is_of_host)
 
     def _add_layer(self, layer: Mapping[str, Any], *, is_of_host: bool) -> None:
+        self.names.update(layer)
         for name, value in layer.items():
             if isinstance(value, str | dict | list) and name not in _ADDRESSES:
                 mentions = self.mentions[name]

@@ -19,8 +19,7 @@ def matching_hosts(run: RunState, play: Play) -> list[str]:
     if run.inventory.left_out:
         _note_left_out(run, play)
     if (limited := run.limited) is not None:
-        stand_ins = run.options.stand_ins
-        names = [name for name in names if name in limited or (stand_ins and name in stand_ins)]
+        names = [name for name in names if name in limited]
     return names
 
 

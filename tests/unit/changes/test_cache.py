@@ -10,7 +10,7 @@ from provision.inventory import load_inventory
 from provision.machines.store import ClusterStore
 from provision.playbook import load_playbook
 from provision.rehearsal.changes import cache
-from provision.rehearsal.changes.cache import Entry, Unusable
+from provision.rehearsal.changes.cache import Entry, Unusable, other_version
 from provision.rehearsal.changes.inputs import Inputs, of_requirements, texts
 from provision.rehearsal.changes.record import Record, State
 from provision.rehearsal.health import Problem
@@ -48,7 +48,7 @@ def test_an_entry_is_used_while_its_inputs_stay(entry, tmp_path):
     for name in ("cache/since/state", "provision-guard-0"):
         (tmp_path / name).write_text("provision's own")
     (disk_cache.private_folder() / tmp_path.name).touch()
-    assert entry.read(record()).machines == entry.read(None).machines == record().machines
+    assert entry.read().machines == record().machines
 
 
 @pytest.mark.parametrize("name", ["read", "absent", "cache/galaxy/role", "$RELEASE", "$UNSET"])
@@ -59,13 +59,13 @@ def test_another_input_is_a_miss(entry, name, tmp_path, monkeypatch):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text("other")
     with pytest.raises(Unusable, match="has changed") as error:
-        entry.read(None)
+        entry.read()
     assert name in str(error.value)
 
 
 def test_a_newer_package_on_new_machines_is_a_miss(entry):
-    with pytest.raises(Unusable, match="another version of nginx"):
-        entry.read(record("2"))
+    assert "another version of nginx" in other_version(entry.read(), record("2"))
+    assert not other_version(entry.read(), record())
 
 
 @pytest.mark.parametrize("name", ["record.json", "stamps.json"])
@@ -79,7 +79,7 @@ def test_a_damaged_entry_is_a_miss(entry, name, damage):
     else:
         file.write_bytes(damage)
     with pytest.raises(Unusable):
-        entry.read(None)
+        entry.read()
 
 
 def test_machines_that_could_turn_out_otherwise_are_not_cached():

@@ -67,7 +67,7 @@ class Engine:
     def use(self, key="a", seconds=SLOW, old=OLD):
         """Act as `--since` does, and return the machines that the cache has restored."""
         with cache.entry(key) as entry:
-            restored = entry.restore((), None)
+            restored = entry.restore((), lambda: None)
             if restored is None:
                 assert entry.store.name not in self.machines | self.snapshots
                 self.create(entry)

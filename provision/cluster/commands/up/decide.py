@@ -53,7 +53,13 @@ def decide(snapshot: UpSnapshot) -> UpProposal:
     plan = replace(
         plan,
         warnings=[*plan.warnings, *declared.warnings],
-        notes=notes(cluster, present, declared.request.project, declared.rehearsal),
+        notes=notes(
+            cluster,
+            present,
+            declared.request.project,
+            declared.rehearsal,
+            names_absent=declared.request.names_absent,
+        ),
         rehearsal=declared.rehearsal,
         new_servers=snapshot.new_servers,
     )

@@ -25,12 +25,15 @@ def notes(
     present: Cluster | None,
     project: ProjectFile | None,
     servers: Rehearsal | None = None,
+    *,
+    names_absent: bool = True,
 ) -> list[str]:
     """Return the notes of a plan. ``project`` is the file as the user wrote it."""
     sources = list(merged.read_all(cluster.store, cluster.declaration).values())
     lines = [line for inventory in sources for line in _other_groups(inventory, present)]
     if servers:
         lines += _imitated_servers(cluster, servers)
+        lines += differences.absences(servers) if names_absent else ()
         lines += _lacking_docker(cluster, project or ProjectFile())
     if sources:
         lines += _number_of_managers(cluster, present)
@@ -153,7 +156,6 @@ def _imitated_servers(cluster: Cluster, servers: Rehearsal) -> Iterator[str]:
         if others := [host for host in server.hosts if host != server.name]:
             yield f"{server.name} is also the machine of {grouping.names(others)}"
     yield from network.notes(cluster, servers)
-    yield from differences.absences(servers)
 
 
 def _lost_settings(present: Cluster, cluster: Cluster) -> Iterator[str]:

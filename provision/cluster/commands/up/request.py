@@ -21,6 +21,8 @@ class UpRequest:
     project: ProjectFile | None = None
     variables: Mapping[str, Any] | None = field(default=None, repr=False)
     wait: float = DRAIN_TIMEOUT
+    names_absent: bool = True
+    """Whether the notes name the hosts without a machine, which a rehearsal explains better."""
 
     def for_declaration(self, declaration: Declaration) -> UpRequest:
         """Return the request without an installation if the cluster has only plain machines."""
