@@ -32,7 +32,7 @@ from provision.rehearsal import builds, old_tree
 from provision.rehearsal.builds import BuildFailed
 from provision.rehearsal.changes import cache
 from provision.rehearsal.changes.measurement import Baseline, Measurement
-from provision.rehearsal.changes.record import Record, State
+from provision.rehearsal.changes.record import MachineRecord, Record, State
 from provision.rehearsal.changes.revision import Revision
 from provision.rehearsal.choosing import choose
 from provision.rehearsal.request import RehearsalRequest, inventory_of, require_playbook
@@ -296,7 +296,8 @@ def _build_old(
         and choice.earlier
         and choice.earlier.isdisjoint(choice.hosts_of(turn.servers))
     ):
-        return Baseline(Record([State({})]), {})  # All hosts are new.
+        nothing = State({changes.CLUSTER: MachineRecord()})  # All hosts are new.
+        return Baseline(Record([nothing, nothing]), nothing.machines)
     heading(clean(f"Building the machines of {revision.name} ({revision.commit[:12]})"))
     began = time.monotonic()
     old = builds.of_revision(rehearsal, invocation, revision, tree)
