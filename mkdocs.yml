@@ -64,6 +64,7 @@ nav:
           - SSH: reference/ssh.md
           - Inventories: reference/inventories.md
           - Rules of rehearsals: reference/rehearsals.md
+          - Which hosts a rehearsal gets: reference/choice.md
           - Rules for measured changes: reference/changes.md
           - Addresses, ports and MTU: reference/networks.md
       - Playbooks and tests:

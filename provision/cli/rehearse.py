@@ -65,6 +65,10 @@ def command(
     swarm_workers also get Docker and Consul. The last lines name what differs from new servers.
     A unit, a container or a swarm service that does not work afterward fails the rehearsal.
 
+    Of more than 12 hosts, one stands for all that run the same tasks with the same variables. With
+    --since, only the hosts that your edits reach count. `provision plan --rehearse --playbook`
+    shows this choice.
+
     With --since, the machines first get that revision of your repository. The last lines then show
     the files, packages, users, units, ports and containers that your edits change, and what they
     leave behind. What that revision had broken already does not fail the rehearsal.

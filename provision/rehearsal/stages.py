@@ -68,6 +68,9 @@ def rehearse_turn(
         try:
             if request.command == "rehearse":
                 _announce(trial)
+            if request.choice and request.turn and not request.choice.has_all_kinds(request.turn):
+                # The tasks and the tests may all be for other hosts.
+                trial = replace(trial, needs_nodes=False, needs_checks=False)
             play_twice = partial(_play_twice, request, observer)
             return stages.run(observer.adjusted(trial), play_twice, observer.conclude)
         except ProvisionError as error:

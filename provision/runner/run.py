@@ -148,6 +148,7 @@ def _run_play(run: RunState, play: Play) -> bool:
     hosts = hosts_of(run, play)
     state = run.play = PlayState(run, play, hosts)
     if hosts and not run.without_stand_ins(hosts):
+        run.no_play_had_hosts = False
         return True
     if not hosts:
         parts = play.hosts if isinstance(play.hosts, list) else [play.hosts]

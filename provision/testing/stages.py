@@ -73,6 +73,7 @@ class Trial:
         has_default_tags: whether Molecule's tags skip tasks at all.
         needs_nodes: whether it is a failure if no task runs on a node.
         runs_checks: whether the cluster's checks and the user's tests run.
+        needs_checks: whether it is a failure if all of the user's tests are skipped.
         excused_checks: gets the names of the cluster's checks that a stage has replaced.
     """
 
@@ -90,6 +91,7 @@ class Trial:
     needs_nodes: bool
     has_default_tags: bool = True
     runs_checks: bool = True
+    needs_checks: bool = True
     excused_checks: set[str] = field(default_factory=set)
 
     @property
@@ -210,7 +212,7 @@ def run(
         checks.add_tests(record.checks)
         own_tests = [c for c in record.checks if is_plain or isinstance(c, OwnTestRecord)]
         own_checks.add_tests(own_tests)
-        conclude(trial, changes, failed, own_checks.problem())
+        conclude(trial, changes, failed, own_checks.problem() if trial.needs_checks else None)
         if last_check:
             last_check()
         if trial.request.tests and not is_plain:

@@ -282,7 +282,7 @@ class Mentions:
     def _add_contacts(self, task: Mapping[str, Any]) -> None:
         loops = [value for key, value in task.items() if key == "loop" or key.startswith("with_")]
         targets = {
-            str(_arguments(task[module]).get(_CONNECTING[module], "")): False
+            _server_in(str(_arguments(task[module]).get(_CONNECTING[module], ""))): False
             for module in task.keys() & _CONNECTING.keys()
         }
         if task.get("delegate_to") and not _is_local(task):
@@ -313,6 +313,16 @@ _CONNECTION = re.compile(
     r"ansible_(host|port|user|password|connection|(ssh|become|sudo|python_interp|private_key).*)"
     r"(?<!_public)(?<!_public_keytype)"
 )
+
+
+def variables_in(template: str) -> list[str]:
+    return _WORD.findall(" ".join(value or text for value, text in _BLOCK.findall(template)))
+
+
+def _server_in(text: str) -> str:
+    """Return the part of a URL that names its server. Any other text stays as it is."""
+    match = re.match(r"\w+://((?:\{\{.*?\}\}|[^/])*)", text)
+    return match[1] if match else text
 
 
 def _is_local(task: Mapping[str, Any]) -> bool:

@@ -200,7 +200,9 @@ class Reader:
             places += [Path.cwd()] * (not is_bare)
         for place in dict.fromkeys(places):
             for path in self._glob(place, pattern):
-                if ANY not in pattern or not layout.is_playbook(path):
+                # A word such as `ansible` does not mean the folder that has the whole project.
+                is_chance = pattern.isidentifier() and play.file.is_relative_to(path)
+                if not is_chance and (ANY not in pattern or not layout.is_playbook(path)):
                     yield path
 
     def files_of_new_groups(self, pattern: str, play: Play) -> Iterator[Path]:

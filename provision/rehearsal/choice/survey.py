@@ -16,7 +16,7 @@ from provision.inventory import Inventory
 from provision.inventory.patterns import split_pattern
 from provision.inventory.rehearsal import Server
 from provision.rehearsal.choice import layout
-from provision.rehearsal.choice.mentions import ANY, FETCHED, Trait, is_fact
+from provision.rehearsal.choice.mentions import ANY, FETCHED, Trait, is_fact, variables_in
 from provision.rehearsal.choice.plays import Play, may_create
 from provision.rehearsal.choice.variables import CONTROLLER, Variables, digest, written
 from provision.runner.play.hosts import batches
@@ -119,16 +119,20 @@ class Edit:
 
     def _may_feed_programs(self, name: str) -> bool:
         is_known = layout.is_about_project(Path(name)) or layout.is_for_all(Path(name))
-        return (self.root / name).exists() and not (is_known or self._is_for_ansible(name))
+        return (self.root / name).exists(follow_symlinks=False) and not (
+            is_known or self._is_for_ansible(name)
+        )
 
     def is_explained(self, name: str) -> bool:
         """Return whether a file reaches only the plays that name it, or whose values it changes."""
-        is_document = layout.is_document(Path(name)) and (self.root / name).exists()
+        is_document = layout.is_document(Path(name)) and (self.root / name).exists(
+            follow_symlinks=False
+        )
         return is_document or self._is_for_ansible(name)
 
     def _is_for_ansible(self, name: str) -> bool:
         file = self.root / name
-        if not file.exists():
+        if not file.exists(follow_symlinks=False):
             return False
         if layout.has_variables(Path(name)) or file.is_relative_to(self.inventory):
             return not self.has_vars_plugins
@@ -167,9 +171,12 @@ def survey(
         host.variables, kind = variables.digests(name, reading)
         own_mark = name if edit.has_vars_plugins else ""
         host.kind = digest([kind, marks[name], own_mark])
-    read = {name for play in surveys for name in play.edits if play.hosts}
-    unread = {name for play in surveys for name in play.edits} - read
-    explained = (read | set(filter(edit.is_explained, edit.names))) - unread
+    read: set[str] = set()
+    read_without_hosts: set[str] = set()  # A mistake in these fails the run of any host.
+    for play, own in zip(plays, surveys, strict=True):
+        files = (name for name in own.edits if play.reads(edit.root / name))
+        (read if own.hosts else read_without_hosts).update(files)
+    explained = read | set(filter(edit.is_explained, edit.names)) - read_without_hosts
     return Survey(surveys, hosts, frozenset(explained), groups.get(MANAGERS, nodes[:1]), nodes)
 
 
@@ -319,10 +326,11 @@ def _add_contacts(
             hosts[name].used += found
             if not contact.has_condition:
                 hosts[name].needed += found
-        words = variables.closure(contact.names, play)
-        is_computed = contact.has_loop or not words.isdisjoint(play.mentions.assigned)
-        if targets and not is_computed:
+        used = variables.closure(variables_in(contact.target), play)
+        is_assigned = not used.isdisjoint(play.mentions.assigned)
+        if targets and not is_assigned:
             continue
+        words, is_computed = variables.closure(contact.names, play), is_assigned or contact.has_loop
         groups = words & directory.groups.keys() if "groups" in words else ()
         named = [*directory.hosts(words), *directory.members(groups)]
         is_open = not targets and (is_computed or not contact.has_condition)

@@ -134,6 +134,9 @@ class Choice:
         room = max(self.size, len(turn.chosen) + self.size // 2)
         return larger if len(larger.servers) <= room else None
 
+    def has_all_kinds(self, turn: Turn) -> bool:
+        return {self.kinds[name] for name in turn.servers} == self.first_of_kind.keys()
+
     def hosts_of(self, servers: Iterable[str]) -> list[str]:
         return [host for name in servers for host in self.hosts[name]]
 

@@ -17,7 +17,7 @@ from provision.inventory.rehearsal import Server
 from provision.inventory.substitutes import Substitutes
 from provision.inventory.variable_files import is_encrypted_file
 from provision.located import trust
-from provision.rehearsal.choice.mentions import ANY, Mentions, Trait
+from provision.rehearsal.choice.mentions import ANY, Mentions, Trait, variables_in
 from provision.rehearsal.choice.plays import Play
 from provision.runner.variables.layers import Layers
 from provision.templating import Scope, Templar
@@ -255,7 +255,7 @@ class Variables:
         questions = [
             trust(f"{{{{ {text} }}}}")
             for text in sorted(play.mentions.conditions)
-            if not _MEMBERSHIP.fullmatch(text) and any(map(depends, _variables_in(text)))
+            if not _MEMBERSHIP.fullmatch(text) and any(map(depends, _words_of(text)))
         ]
         for name in hosts if questions else ():
             scope, answers = self._scope(name, play, hosts), []
@@ -269,7 +269,7 @@ class Variables:
 
     def per_host(self, text: str, play: Play, hosts: Sequence[str]) -> Iterator[tuple[str, str]]:
         """Yield what a template gives for each host whose variables decide that."""
-        template, names = trust(text), _variables_in(text) if "{{" in text else []
+        template, names = trust(text), variables_in(text)
         known = (play.mentions.values, self.mentions, _IDENTITY, ("groups",))
         if "item" in names or (names and not any(n in own for n in names for own in known)):
             return
@@ -315,7 +315,7 @@ class Variables:
         return self._templar.scope(layers)
 
 
-def _variables_in(expression: str) -> list[str]:
+def _words_of(expression: str) -> list[str]:
     """Return the words of an expression. Of the facts, only a host's name is its identity."""
     asks_for_name = re.search(r"\b(hostname|nodename|fqdn)\b", expression)
     return [word for word in _WORD.findall(expression) if word != "ansible_facts" or asks_for_name]

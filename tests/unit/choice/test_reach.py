@@ -198,6 +198,11 @@ DOUBTS = {
     "which hosts read bin/deploy": ({}, {"bin/deploy": "new"}),
     "which hosts read tests/test_web.py": ({}, {"tests/test_web.py": ""}),
     "which hosts read host_vars": ({"vars_plugins/a.py": ""}, {"host_vars/web1.sops.yml": "a: 1"}),
+    "which hosts read bin/key": (db_reads("lookup('pipe', 'date')"), {"bin/key": "new"}),
+    "which hosts read roles/mail": (
+        {"site.yml": [*PLAYS, {"hosts": "mail", "roles": ["mail"]}], "roles/mail/files/a": ""},
+        {"roles/mail/tasks/main.yml": "["},
+    ),
     "the order of the plays": ({}, {"site.yml": PLAYS[::-1]}),
     "has no hosts": ({}, {"site.yml": [*PLAYS, {"hosts": "wbe", "tasks": NOOP}]}),
     "a play on this machine": ({}, {"site.yml": [*PLAYS, {"hosts": "localhost", "tasks": NOOP}]}),

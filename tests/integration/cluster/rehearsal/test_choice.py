@@ -100,6 +100,15 @@ def test_a_kept_cluster_serves_for_one_measurement_after_another(folder):
         provision("--cluster", "try", "down", "--yes", folder=folder, expect=None)
 
 
+def test_the_chosen_hosts_may_have_no_task_and_no_test(folder):
+    test = "testinfra_hosts = ['web']\n\ndef test_a(host):\n    assert host.exists('sh')\n"
+    projects.commit(folder, {"tests/test_web.py": test, "host_vars/db2.yml": {"cache": 5}})
+    projects.write(folder, {"site.yml": projects.PLAYS[:1]})
+    provision(*SINCE, folder=folder)
+    (group,) = (own for own in report_of(folder)["left_behind"] if "db1" in own["hosts"])
+    assert [change["name"] for change in group["changes"]] == ["/etc/db"]
+
+
 def test_a_new_host_needs_no_machine_of_the_revision(folder):
     projects.commit(folder, {})
     projects.write(folder, {"hosts": f"{projects.HOSTS}db16 ansible_host=198.51.100.200\n"})
