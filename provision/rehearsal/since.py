@@ -312,17 +312,13 @@ def with_choice(report: changes.ChangeReport, schedule: Schedule) -> changes.Cha
     unmeasured = [*report.unmeasured_hosts, *schedule.unfinished, *choice.out_of_reach]
     unreached = [name for name in choice.hosts if name not in choice.reasons]
     machines = {name for turn in (*schedule.done, *schedule.waiting[:1]) for name in turn.servers}
-    alike = {
-        name: choice.hosts_of(other for other in members if other not in machines)
-        for name, members in choice.stands_for.items()
-        if name in machines
-    }
-    if any(alike.values()) or (unreached and choice.reasons):
+    alike = choice.represented(machines)
+    if alike or (unreached and choice.reasons):
         notes.append("--all-hosts gives every host a machine")
     report = replace(
         report,
         choice=schedule.headline,
-        stands_for={name: hosts for name, hosts in alike.items() if hosts},
+        stands_for=alike,
         unreached_hosts=choice.hosts_of(name for name in unreached if name not in machines),
         unmeasured_hosts=list(dict.fromkeys(unmeasured)),
         notes=list(dict.fromkeys(notes)),

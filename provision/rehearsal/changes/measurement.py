@@ -288,6 +288,7 @@ class Measurement(Witness):
             notes=notes,
             differences=list(map(screen.without_known, self.trial.differences)),
             unmeasured_hosts=self.absentees.unmeasured if self.absentees else absent,
+            stands_for=self.absentees.represented if self.absentees else {},
             failure_of_revision=self.failure_of_old,
         )
 

@@ -168,6 +168,10 @@ class Absentees:
             yield f"failed tasks or services name {hosts}, but these are too many for machines"
 
     @property
+    def represented(self) -> dict[str, list[str]]:
+        return self._choice.represented(self._turn.servers)
+
+    @property
     def unmeasured(self) -> list[str]:
         """Return the hosts that skipped tasks would have changed."""
         return self._in_order(self._delegates)

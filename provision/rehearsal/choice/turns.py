@@ -134,6 +134,15 @@ class Choice:
         room = max(self.size, len(turn.chosen) + self.size // 2)
         return larger if len(larger.servers) <= room else None
 
+    def represented(self, machines: Collection[str]) -> dict[str, list[str]]:
+        """Return the reached hosts without a machine, by the server that stands for them."""
+        alike = {
+            name: self.hosts_of(other for other in members if other not in machines)
+            for name, members in self.stands_for.items()
+            if name in machines
+        }
+        return {name: hosts for name, hosts in alike.items() if hosts}
+
     def has_all_kinds(self, turn: Turn) -> bool:
         return {self.kinds[name] for name in turn.servers} == self.first_of_kind.keys()
 
