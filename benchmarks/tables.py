@@ -28,6 +28,7 @@ TARGETS = {
     "bootstrap": "bench-bootstrap",
     "roles": "bench-roles",
     "since": "bench-since",
+    "choice": "bench-choice",
     "nodes": "bench-nodes",
     "backup": "bench-backup",
     "startup": "bench-startup",

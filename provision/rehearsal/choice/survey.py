@@ -169,8 +169,8 @@ def survey(
     for name, host in hosts.items():
         reading = of_nodes if name in members else readings[tuple(host.plays)]
         host.variables, kind = variables.digests(name, reading)
-        own_mark = name if edit.has_vars_plugins else ""
-        host.kind = digest([kind, marks[name], own_mark])
+        if host.plays or name in members:
+            host.kind = digest([kind, marks[name], name if edit.has_vars_plugins else ""])
     read: set[str] = set()
     read_without_hosts: set[str] = set()  # A mistake in these fails the run of any host.
     for play, own in zip(plays, surveys, strict=True):

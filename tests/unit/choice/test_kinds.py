@@ -80,6 +80,11 @@ def test_hosts_that_differed_in_the_revision_are_of_two_kinds(tmp_path):
     assert list(choose(tmp_path / "shop").stands_for) == ["web1", "web7"]
 
 
+def test_hosts_without_a_play_are_of_one_kind(tmp_path):
+    commit(tmp_path / "shop", {"site.yml": PLAYS[:1], "host_vars/db2.yml": {"ansible_user": "a"}})
+    assert list(choose(tmp_path / "shop", has_revision=False).stands_for) == ["web1", "db1"]
+
+
 def test_each_of_a_few_reached_hosts_gets_a_machine(choice_for):
     choice = choice_for({"site.yml": [PLAYS[0] | {"hosts": "web[0:11]"}, PLAYS[1]]})
     assert [turn.servers for turn in choice.turns()] == [tuple(WEB[:12])]

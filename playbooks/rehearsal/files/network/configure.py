@@ -123,7 +123,13 @@ def systemctl(*arguments: str) -> bool:
 
 
 def start() -> None:
-    if write(f"/etc/systemd/system/{SERVICE}", UNIT) or not systemctl("is-enabled", SERVICE):
+    unit, link = (f"/etc/systemd/system/{part}{SERVICE}" for part in ("", "basic.target.wants/"))
+    is_new = not os.path.lexists(unit) and not os.path.lexists(link)
+    has_changed = write(unit, UNIT)
+    if is_new:  # `systemctl enable` would reload all units, which takes as long as the rest.
+        os.makedirs(os.path.dirname(link), exist_ok=True)
+        os.symlink(unit, link)
+    elif has_changed or not systemctl("is-enabled", SERVICE):
         systemctl("enable", SERVICE)
     if not systemctl("restart", SERVICE):
         log = ["journalctl", "--unit", SERVICE, "--lines=8", "--output=cat"]

@@ -13,6 +13,7 @@ import machine
 UNITS = Path("/usr/lib/systemd/system")
 SERVICE = "provision-simulation.service"
 _DROP_IN = "provision-simulation.conf"
+_DIVERSIONS = Path("/var/lib/dpkg/diversions")
 
 _SERVICE = f"""\
 [Unit]
@@ -128,6 +129,7 @@ def install() -> None:
         _run("systemctl", "start", SERVICE)
         return
     done.parent.mkdir(exist_ok=True)
+    _add_diversions([place for name in machine.PROGRAMS for place in machine.places(name)])
     for name in machine.PROGRAMS:
         _divert(name)
     _write_units()
@@ -153,11 +155,20 @@ def _write(path: Path, text: str) -> None:
     path.write_text(text)
 
 
+def _add_diversions(places: list[str]) -> None:
+    """Do what `dpkg-divert --local` does. It takes one path per call, which adds up to 0.5 s."""
+    lines = machine.read(_DIVERSIONS).splitlines()
+    for place in sorted(set(places) - set(lines[::3])):
+        lines += [place, place + machine.DIVERTED, ":"]
+    new = _DIVERSIONS.with_name("diversions-new")
+    new.write_text("".join(f"{line}\n" for line in lines))
+    new.replace(_DIVERSIONS)
+
+
 def _divert(name: str) -> None:
     """Put a stand-in in the place of a program. dpkg then unpacks the real one beside it."""
     for place in machine.places(name):
         real = place + machine.DIVERTED
-        _run("dpkg-divert", "--local", "--no-rename", "--divert", real, "--add", place)
         if os.path.islink(place) and "provision-simulation" in os.readlink(place):
             continue
         if os.path.lexists(place):
@@ -240,6 +251,6 @@ def _install_timesyncd() -> None:
             _write(root / path.format(units=units), text)
         (root / "DEBIAN/prerm").chmod(0o755)
         _run("dpkg-deb", "-Znone", "--build", str(root), package)
-        _run("dpkg", "--install", package)
+        _run("dpkg", "--force-unsafe-io", "--install", package)
     unit = Path("/", units, "system/systemd-timesyncd.service")
     _want(Path("/etc/systemd/system/sysinit.target.wants"), unit)
