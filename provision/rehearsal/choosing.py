@@ -11,7 +11,7 @@ from provision.commands import worker
 from provision.commands.playbook_reader import PlaybookReader
 from provision.commands.variables import cluster_extra_vars, parse_extra_vars
 from provision.commands.vaults import use_for_rehearsal
-from provision.errors import EXIT_ABORTED, ProvisionError
+from provision.errors import EXIT_ABORTED, ProvisionError, UsageError
 from provision.inventory.rehearsal import Server
 from provision.invocation.environment import Environment
 from provision.invocation.invocation import Invocation
@@ -68,6 +68,11 @@ def planned(request: RehearsalRequest, invocation: Invocation, revision: Revisio
     require_playbook(request)
     with _environment(request, invocation) as inside:
         servers, order = _servers(request, inside), _order(request, revision)
+        if all(server.absence for server in servers):
+            raise UsageError(
+                "no host of the inventory can get a machine",
+                hint="name an inventory and a limit that select servers which are reached by SSH",
+            )
         new = _survey(order, inside, servers)
     return _compared(order, invocation, revision, servers, new)
 

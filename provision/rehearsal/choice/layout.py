@@ -87,6 +87,11 @@ def without_extension(name: str) -> str:
 def names_in(file: Path, root: Path) -> Iterator[str]:
     """Yield the parts of a path that could be the name of a host or a group."""
     for part in file.relative_to(root).parts if file.is_relative_to(root) else [file.name]:
-        edges = [match.start() for match in re.finditer(r"[._-]", part)]
-        starts, ends = [0, *(edge + 1 for edge in edges)], [*edges, len(part)]
-        yield from (part[start:end] for start in starts for end in ends if start < end)
+        yield from pieces(part)
+
+
+def pieces(name: str) -> Iterator[str]:
+    """Yield the runs of neighboring words in a name, such as `web1` for `port_web1`."""
+    edges = [match.start() for match in re.finditer(r"[._-]", name)]
+    starts, ends = [0, *(edge + 1 for edge in edges)], [*edges, len(name)]
+    yield from (name[start:end] for start in starts for end in ends if start < end)

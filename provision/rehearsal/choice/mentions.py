@@ -10,6 +10,7 @@ from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from provision.located import VaultText
+from provision.rehearsal.choice.comparisons import comparisons, selections
 from provision.runner.connections.resolver import LOCAL_NAMES
 
 ANY = "*"
@@ -42,8 +43,7 @@ _ALL_GROUPS = re.compile(r"(?<!\bin )\bgroup_names\b|\bfor\b.*\bgroup_names\b")
 _PLAY_HOSTS = re.compile(r"\b(ansible_)?play_(hosts|hosts_all|batch)\b")
 _PIPE = re.compile(r"""['"](ansible\.builtin\.)?(pipe|lines)['"]""")
 _GIT = re.compile(r"\bgit\b")
-_LOGIC = re.compile(r"\b(?:and|or|if|elif|else)\b")
-_COMPARISON = re.compile(r"[=!]=|[<>]|\b(in|is)\b|\.(starts|ends)with\(|\bregex_search\b")
+_DATA = re.compile(r"""\b(csvfile|read_csv|from_json|from_yaml\w*|splitlines)\b|['".]ini['"]""")
 _OWN_DELIMITERS = re.compile(r"(variable|block)_start_string")
 
 _EXPRESSIONS = ("when", "until", "that", "var", "changed_when", "failed_when", "break_when")
@@ -62,6 +62,8 @@ class Trait(Enum):
     READS_GROUP_NAMES = auto()
     INCLUDES_VARIABLES = auto()
     ADDS_HOSTS = auto()
+    SETS_FOR_OTHERS = auto()
+    PARSES_DATA = auto()
     RUNS_COMMANDS = auto()
     RUNS_LOCAL_PROGRAMS = auto()
     USES_CONTROLLER = auto()
@@ -97,7 +99,8 @@ class Mentions:
         of_others: the variables and facts that are read through ``hostvars``.
         groups: those whose members are read.
         groups_for_facts: those that are named beside ``hostvars`` with a fact.
-        conditions: the comparisons in expressions.
+        conditions, selections: see ``comparisons``.
+        in_data: the names in the plain text of files, which count if a lookup parses a file.
         values: the last definition of each variable.
     """
 
@@ -112,6 +115,8 @@ class Mentions:
     groups: set[str] = field(default_factory=set)
     groups_for_facts: set[str] = field(default_factory=set)
     conditions: set[str] = field(default_factory=set)
+    selections: set[str] = field(default_factory=set)
+    in_data: set[str] = field(default_factory=set)
     contacts: set[Contact] = field(default_factory=set)
     traits: set[Trait] = field(default_factory=set)
     values: dict[str, Any] = field(default_factory=dict)
@@ -127,6 +132,8 @@ class Mentions:
         else:
             expressions = [value or statement for value, statement in _BLOCK.findall(text)]
         self._add_expressions(expressions, is_file=True)
+        if not expressions:
+            self.in_data.update(_NAME.findall(text))
 
     def add_data(self, data: Any, key: str = "", *, is_local: bool = False) -> None:
         """Add plays, tasks or variables.
@@ -189,12 +196,18 @@ class Mentions:
             self.traits.add(Trait.READS_GROUP_NAMES)
         if _PLAY_HOSTS.search(text):
             self.traits.add(Trait.READS_PLAY_HOSTS)
+        if "merge_variables" in words:
+            self.fragments.add("")
+            self.of_others |= {ANY} if "groups" in words else set()
+        if _DATA.search(text):
+            self.traits.add(Trait.PARSES_DATA)
         if _PIPE.search(text):
             self._add_program(text)
         for match in _HOSTVARS.finditer(text):
             self._add_hostvars(match, words if is_file else {ANY}, groups)
         for expression in expressions:
-            self.conditions.update(_comparisons(expression))
+            self.conditions.update(comparisons(expression))
+            self.selections.update(selections(expression))
             for pattern in _strings(expression):
                 self.paths.add(pattern)
                 if "lookup" in expression:
@@ -269,8 +282,12 @@ class Mentions:
         if "group_by" in task:
             arguments = _arguments(task["group_by"])
             self._add_new_groups(arguments.get("key", ANY), arguments.get("parents"))
+        if task.get("delegate_facts") and task.keys().isdisjoint(_GATHERING):
+            self.traits.add(Trait.SETS_FOR_OTHERS)
+        if not task.keys().isdisjoint(("read_csv", "with_csvfile", "with_ini")):
+            self.traits.add(Trait.PARSES_DATA)
         if "add_host" in task:
-            self.traits.add(Trait.ADDS_HOSTS)
+            self.traits.update((Trait.ADDS_HOSTS, Trait.SETS_FOR_OTHERS))
             arguments = _arguments(task["add_host"])
             self._add_new_groups(*map(arguments.get, ("groups", "group", "groupname")))
 
@@ -350,11 +367,3 @@ def _strings(expression: str) -> Iterator[str]:
             yield from (f"<{name}>{pattern}" for name in FOLDERS if name in expression)
         elif _is_path(pattern):
             yield ANY * bool(before) + pattern
-
-
-def _comparisons(expression: str) -> Iterator[str]:
-    """Yield the parts of an expression that may be true for some hosts, and false for others."""
-    for part in _LOGIC.split(re.sub(r"^\s*set\s+\w+\s*=", "", expression)):
-        if _COMPARISON.search(part) and not re.match(r"\s*for\b", part):
-            opened = part.count("(") - part.count(")")
-            yield "(" * -opened + part.strip() + ")" * opened

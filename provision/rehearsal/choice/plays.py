@@ -124,6 +124,12 @@ class Reader:
         search.add(own, [folder])
         while search.grow(self):
             pass
+        if Trait.PARSES_DATA in play.mentions.traits:
+            play.mentions.names |= play.mentions.in_data
+        if fragments := play.mentions.fragments:  # The rest of such a name may be that of a host.
+            for name in map(str, (*self._project.variable_names, *play.mentions.values)):
+                if any(fragment in name for fragment in fragments):
+                    play.mentions.names.update(layout.pieces(name))
         if Trait.INCLUDES_VARIABLES in play.mentions.traits:
             play.mentions.assigned.update(map(str, play.mentions.values))
 

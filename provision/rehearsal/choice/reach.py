@@ -37,8 +37,8 @@ def directly_reached(old: Survey, new: Survey) -> dict[str, str]:
                 reasons[name] = "they are new in the inventory"
             continue
         old_plays = [old.plays[position] for position in earlier.plays]
-        if edit := next((file for play in (*plays, *old_plays) for file in play.edits), None):
-            reasons[name] = f"their plays can read {edit}"
+        if edit := next((why for play in (*plays, *old_plays) for why in play.edits.values()), ""):
+            reasons[name] = edit
         elif [play.text for play in plays] != [play.text for play in old_plays]:
             reasons[name] = "their plays change"
         elif host.variables != earlier.variables and (plays or name in new.nodes):

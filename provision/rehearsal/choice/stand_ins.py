@@ -140,10 +140,10 @@ class Absentees:
         if name is None:
             return server.absence
         if name not in self._choice.reasons:
-            return "the edit does not reach it"
+            return "the edit reaches only other hosts"
         if name in self._choice.stands_for:
-            return "it has a turn of its own"
-        return "another host of its kind stands for it"
+            return "this turn is for other hosts"
+        return "one host stands for each kind"
 
     def differences(self) -> Iterator[str]:
         """Yield what the runs have made up or skipped for hosts without a machine."""

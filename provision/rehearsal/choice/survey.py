@@ -22,7 +22,7 @@ from provision.rehearsal.choice.variables import CONTROLLER, Variables, digest, 
 from provision.runner.play.hosts import batches
 
 _NAME = re.compile(r"\w[\w.-]*\w|\w")
-_NEW_GROUPS = "new groups"
+_NEW_GROUPS, _GIVEN = "new groups", "variables for other hosts"
 _ON_CONTROLLER = (Trait.USES_CONTROLLER, Trait.RUNS_LOCAL_PROGRAMS)
 
 
@@ -33,7 +33,7 @@ class PlaySurvey:
     Parameters:
         text: a digest of its keywords, apart from `hosts`.
         surroundings: a digest of what it reads about other hosts.
-        edits: the edited files that it can read.
+        edits: the edited files that it can read, each with a sentence that says so.
         assigned, of_others: as in ``Mentions``.
         used: the hosts to which it may delegate or connect, if that is not known per host.
         informants: the hosts whose facts or new groups it reads.
@@ -43,7 +43,7 @@ class PlaySurvey:
     text: bytes
     hosts: Sequence[str]
     surroundings: bytes = b""
-    edits: Sequence[str] = ()
+    edits: Mapping[str, str] = field(default_factory=dict)
     assigned: frozenset[str] = frozenset()
     of_others: frozenset[str] = frozenset()
     used: frozenset[str] = frozenset()
@@ -105,17 +105,19 @@ class Edit:
     inventory: Path
     has_vars_plugins: bool = False
 
-    def read_by(self, play: Play, *, is_local: bool) -> list[str]:
+    def read_by(self, play: Play, *, is_local: bool) -> dict[str, str]:
         traits = play.mentions.traits
         runs_programs = Trait.RUNS_LOCAL_PROGRAMS in traits
         runs_programs |= is_local and Trait.RUNS_COMMANDS in traits
-        return [
-            name
-            for name in self.names
-            if Trait.ASKS_GIT in traits
-            or play.reads(self.root / name)
-            or (runs_programs and self._may_feed_programs(name))
-        ]
+        reasons = {}
+        for name in self.names:
+            if play.reads(self.root / name):
+                reasons[name] = f"their plays can read {name}"
+            elif Trait.ASKS_GIT in traits:
+                reasons[name] = "their plays run git on this machine, which sees every edit"
+            elif runs_programs and self._may_feed_programs(name):
+                reasons[name] = f"their plays run a program on this machine, which can read {name}"
+        return reasons
 
     def _may_feed_programs(self, name: str) -> bool:
         is_known = layout.is_about_project(Path(name)) or layout.is_for_all(Path(name))
@@ -158,7 +160,7 @@ def survey(
         for name in names:
             hosts[name].plays.append(position)
             marks[name].append((own.text, own.leaders.get(name) == name))
-        for name, answers in variables.answers(play, names):
+        for name, answers in variables.answers(play, names).items():
             marks[name].append(answers)
 
     groups = inventory.groups_map()
@@ -259,7 +261,7 @@ def _of_play(
     text = digest(written([str(place), {**play.keywords, "hosts": None}, play.imports]))
     groups = sorted(directory.groups if ANY in mentions.groups else mentions.groups)
     leaders = _leaders(play, hosts, variables) if Trait.RUNS_ONCE in mentions.traits else {}
-    surroundings = [
+    surroundings: list[object] = [
         [(group, directory.groups.get(group)) for group in groups],
         variables.of_everybody(mentions.of_others),
         variables.of_empty_groups() if mentions.new_groups else None,
@@ -267,7 +269,11 @@ def _of_play(
         sorted(set(leaders.values())),
     ]
     informants = directory.members(mentions.groups_for_facts)
-    new_groups = set()
+    if any(map(is_fact, mentions.of_others)):
+        surroundings.append(variables.addresses_of(informants or sorted(directory.everybody)))
+    senders = [own for other, own in earlier if Trait.SETS_FOR_OTHERS in other.mentions.traits]
+    informants += [host for own in senders for host in own.hosts]
+    new_groups = {_GIVEN} if senders else set()
     for group in mentions.groups - {ANY}:
         if fillers := _fillers(group, [*earlier, (play, PlaySurvey(text, hosts))], variables):
             informants += fillers
@@ -298,6 +304,8 @@ def _collected(play: Play) -> set[str]:
     words = play.mentions.words
     facts = {"packages": "package_facts", "services": "service_facts", "ansible_local": "facts"}
     collected = {name for name, word in facts.items() if word in words}
+    if Trait.SETS_FOR_OTHERS in play.mentions.traits:
+        collected.add(_GIVEN)
     return collected | ({_NEW_GROUPS} if play.mentions.new_groups else set())
 
 

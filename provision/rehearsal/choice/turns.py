@@ -152,6 +152,8 @@ class Choice:
     def headline(self, turns: Sequence[Turn], *, has_revision: bool) -> str:
         """Return one line about the choice."""
         total = quantity(len(self.hosts_of(self.hosts)), "host")
+        if self.out_of_reach:
+            total += " that can get a machine"
         if not self.reasons:
             return f"the edit reaches none of {total}"
         kinds = quantity(len({self.kinds[name] for name in self.reasons}), "kind")
@@ -171,7 +173,8 @@ class Choice:
             names = grouping.names(self.removed, complete=True)
             yield f"no longer in the inventory, so they keep everything: {names}"
         if self.out_of_reach:
-            yield f"reached, but they cannot get a machine: {grouping.names(self.out_of_reach)}"
+            names = grouping.names(self.out_of_reach)
+            yield f"reached, but left out by --limit or by their connection: {names}"
 
     def explanation(self, turns: Sequence[Turn]) -> Iterator[tuple[str, str, str]]:
         """Yield each server that gets a machine, with the others of its kind, and the reason."""

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -31,15 +31,24 @@ _ADDRESSES = ("ansible_host", "ansible_ssh_host", "ansible_port", "ansible_ssh_p
 _IDENTITY = frozenset(
     (
         *("inventory_hostname", "inventory_hostname_short", "ansible_host", "ansible_facts"),
-        *("ansible_hostname", "ansible_fqdn", "ansible_nodename"),
+        *("ansible_hostname", "ansible_fqdn", "ansible_nodename", "ansible_default_ipv4"),
     )
 )
+_LISTS = frozenset(
+    ("groups", "ansible_play_hosts", "ansible_play_hosts_all", "ansible_play_batch", "play_hosts")
+)
+_UNKNOWN = object()
 _TOKEN = re.compile(r"[\w.:-]*\w")
 _WORD = re.compile(r"[A-Za-z_]\w*")
 _MAC = re.compile(r"(?i)([0-9a-f]{2}[:-]){5}[0-9a-f]{2}")
 _MEMBERSHIP = re.compile(
     r"\(*(not\s+)?inventory_hostname\s+(not\s+)?in\s+groups(\.\w+|\[.[\w-]+.\])\)*"
 )
+
+
+@lru_cache(maxsize=1024)
+def _template_of(expression: str) -> Any:
+    return trust(f"{{{{ {expression} }}}}")
 
 
 def digest(value: Any) -> bytes:
@@ -182,7 +191,8 @@ class Variables:
             groups = [group for group in groups if group in reading.groups]
         exact: list[Any] = [groups, self._hidden.get(name)]
         names = self._names_of(name)
-        general: list[Any] = [groups, None if names.isdisjoint(reading.names) else name]
+        spellings = names | {re.sub(r"[.-]", "_", text) for text in names}
+        general: list[Any] = [groups, None if spellings.isdisjoint(reading.names) else name]
         for folder in reading.folders:
             variables = self._views[folder].variables(host)
             for key in sorted(variables, key=str):
@@ -245,27 +255,62 @@ class Variables:
                 result.update(digest([name, values]) if values else b"")
         return result.digest()
 
+    def addresses_of(self, hosts: Iterable[str]) -> list[list[str]]:
+        """Return what the machines of some hosts would have in their facts."""
+        return [[*self._servers[name].addresses] for name in hosts if name in self._servers]
+
     def of_empty_groups(self) -> bytes:
         groups = self.inventory.groups.values()
         return digest([(g.name, g.vars) for g in groups if g.name not in self.busy_groups])
 
-    def answers(self, play: Play, hosts: Sequence[str]) -> Iterator[tuple[str, list[Any]]]:
-        """Yield for each host the results of a play's comparisons with its name or address."""
-        depends = cache(lambda word: not self.closure([word], play).isdisjoint(_IDENTITY))
-        questions = [
-            trust(f"{{{{ {text} }}}}")
+    def answers(self, play: Play, hosts: Sequence[str]) -> dict[str, list[Any]]:
+        """Return for each host what a play's comparisons and selections say about it."""
+        closure = cache(lambda word: self.closure([word], play))
+
+        def uses(text: str, names: frozenset[str]) -> bool:
+            return any(not closure(word).isdisjoint(names) for word in _words_of(text))
+
+        conditions = [
+            text
             for text in sorted(play.mentions.conditions)
-            if not _MEMBERSHIP.fullmatch(text) and any(map(depends, _words_of(text)))
+            if not _MEMBERSHIP.fullmatch(text) and uses(text, _IDENTITY)
         ]
-        for name in hosts if questions else ():
-            scope, answers = self._scope(name, play, hosts), []
-            for question in questions:
-                try:
-                    value = self._render(question, scope)
-                except ProvisionError:
-                    value = None
-                answers.append(value if isinstance(value, bool) else None if not value else True)
-            yield name, answers
+        answers: dict[str, list[Any]] = {name: [] for name in hosts}
+        is_open = False
+        for name in hosts if conditions else ():
+            scope = self._scope(name, play, hosts)
+            values = [self._evaluate(text, scope) for text in conditions]
+            answers[name] += [None if value is _UNKNOWN else bool(value) for value in values]
+            is_open = is_open or None in answers[name]
+        for text in sorted(play.mentions.selections):
+            if uses(text, _LISTS):
+                for name in self._selected(text, play, hosts):
+                    answers[name].append(text)
+        if is_open:  # What a host is compared with is most often an end of a list.
+            named = play.mentions.groups
+            groups = self._groups if ANY in named else named & self._groups.keys()
+            for label, members in (("", hosts), *((g, self._groups[g]) for g in sorted(groups))):
+                for position in (0, -1) if members else ():
+                    answers.get(members[position], []).append((label, position))
+        return answers
+
+    def _selected(self, text: str, play: Play, hosts: Sequence[str]) -> list[str]:
+        """Return the hosts that are among the items which a selection picks for them."""
+        is_shared = (names_used(_template_of(text)) or {ANY}) <= _LISTS
+        selected, items = [], None
+        for name in hosts:
+            if items is None or not is_shared:
+                value = self._evaluate(text, self._scope(name, play, hosts))
+                items = set(map(str, value if isinstance(value, list) else [value]))
+            if not items.isdisjoint(self._names_of(name)):
+                selected.append(name)
+        return selected
+
+    def _evaluate(self, expression: str, scope: Scope) -> Any:
+        try:
+            return self._render(_template_of(expression), scope)
+        except ProvisionError:
+            return _UNKNOWN
 
     def per_host(self, text: str, play: Play, hosts: Sequence[str]) -> Iterator[tuple[str, str]]:
         """Yield what a template gives for each host whose variables decide that."""
@@ -292,7 +337,9 @@ class Variables:
 
     def _scope(self, name: str, play: Play, hosts: Sequence[str]) -> Scope:
         host, short = self._hosts[name], name.partition(".")[0]
-        facts = {"hostname": short, "nodename": short, "fqdn": name}
+        facts: dict[str, Any] = {"hostname": short, "nodename": short, "fqdn": name}
+        if name in self._servers:
+            facts["default_ipv4"] = {"address": self._servers[name].address}
         known = {
             "inventory_hostname": name,
             "inventory_hostname_short": short,
@@ -317,5 +364,5 @@ class Variables:
 
 def _words_of(expression: str) -> list[str]:
     """Return the words of an expression. Of the facts, only a host's name is its identity."""
-    asks_for_name = re.search(r"\b(hostname|nodename|fqdn)\b", expression)
+    asks_for_name = re.search(r"\b(hostname|nodename|fqdn|default_ipv4)\b", expression)
     return [word for word in _WORD.findall(expression) if word != "ansible_facts" or asks_for_name]

@@ -54,6 +54,39 @@ FURTHER_KINDS = {
         {TEMPLATE: "{{ 'a' if inventory_hostname.endswith('4') else 'b' }}"},
         ["web4"],
     ),
+    "a comparison in a filter": (
+        {TEMPLATE: "{{ (inventory_hostname is search('7')) | ternary('a', 'b') }}"},
+        ["web7"],
+    ),
+    "a part of a group": (
+        {TEMPLATE: "{% for h in groups.web[4:9] %}{% if h == inventory_hostname %}"},
+        ["web2", "web5", "web15"],
+    ),
+    "a picked host in a variable": (
+        {
+            "group_vars/web.yml": {
+                "workers": "{{ (all_web | sort)[3] }}",
+                "all_web": "{{ groups.web }}",
+            }
+        },
+        ["web12"],
+    ),
+    "a comparison with an unknown value": (
+        when("inventory_hostname == leader.stdout"),
+        ["web2", "web15"],
+    ),
+    "an address": (when("ansible_default_ipv4.address.endswith('.9')"), ["web9"]),
+    "a row of a file": (
+        {TEMPLATE: "{{ lookup('csvfile', inventory_hostname) }}", "roles/web/files/a": "web7,8"},
+        ["web7"],
+    ),
+    "a variable by name": (
+        {
+            TEMPLATE: "{{ vars['port_' ~ inventory_hostname] }}",
+            "group_vars/web.yml": {"port_web7": 8},
+        },
+        ["web7"],
+    ),
     "a table by name": ({"group_vars/web.yml": {"workers": {"web7": 1}}}, ["web7"]),
     "a file by name": ({"roles/web/templates/web7.conf.j2": ""}, ["web7"]),
     "run_once": ({TASKS: [{"command": "a", "run_once": True}]}, ["web2"]),
@@ -110,6 +143,10 @@ NEEDS = {
     "only variables": ({TEMPLATE: "{{ hostvars[groups.db[0]].ansible_host }}"}, []),
     "a result": (
         {TEMPLATE: "{{ hostvars[a].key }}", "roles/db/tasks/a.yml": [{"set_fact": {"key": 1}}]},
+        ["db1"],
+    ),
+    "a host that sets its variables": (
+        {"site.yml": PLAYS[::-1], "roles/db/tasks/a.yml": [{"add_host": {"name": "web1", "a": 1}}]},
         ["db1"],
     ),
     "a manager": (

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.errors import UsageError
 from provision.inventory.vault import Vault
 from tests.unit.choice.projects import DB, HOSTS, PLAYS, WEB, choose, commit, write
 
@@ -148,6 +149,25 @@ SOME = {
         ALL,
     ),
     "only the facts of other hosts": (db_reads("hostvars.web1.ansible_fqdn"), {TEMPLATE: "a"}, WEB),
+    "an address in the facts of another host": (
+        db_reads("groups.web | map('extract', hostvars, 'ansible_default_ipv4')"),
+        {"hosts": HOSTS.replace("100.9\n", "100.99\n")},
+        ["web9", *DB],
+    ),
+    "merged variables": (
+        db_reads("lookup('community.general.merge_variables', '__users')"),
+        {"host_vars/db2.yml": {"a__users": [1]}},
+        ["db2"],
+    ),
+    "a fact that is set for another host": (
+        {
+            "roles/web/tasks/a.yml": [
+                {"set_fact": "a=1", "delegate_to": "db1", "delegate_facts": True}
+            ]
+        },
+        {TEMPLATE: "new"},
+        ALL,
+    ),
     "a fetched file": (
         db_runs({"copy": {"src": "/tmp/exchange/key", "dest": "/a"}})
         | {"roles/web/tasks/key.yml": [{"fetch": {"src": "/key", "dest": "/tmp/exchange/"}}]},
@@ -226,6 +246,11 @@ def test_in_doubt_every_host_is_reached(after, reason):
     choice = after(*DOUBTS[reason])
     assert list(choice.reasons) == ALL
     assert reason in choice.doubt
+
+
+def test_a_limit_without_hosts_is_refused(after):
+    with pytest.raises(UsageError, match="no host"):
+        after({}, {}, limit="wbe")
 
 
 def test_a_reached_host_outside_of_the_limit_is_named(after):
