@@ -54,7 +54,7 @@ def show_choice(
     for number, turn in enumerate(turns if len(turns) > 1 else (), 1):
         click.echo(clean(f"turn {number}: {grouping.names(turn.servers, complete=True)}"))
     notes = list(choice.notes())
-    if turns and len(turns[0].servers) < len(choice.hosts):
+    if turns and choice.leaves_out(turns[0]):
         notes.append("a run adds the hosts that its tasks turn out to need")
     for note in notes:
         paragraph(clean(Notice.note(note)))

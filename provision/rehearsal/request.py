@@ -132,7 +132,7 @@ def _with_machines(request: RehearsalRequest, invocation: Invocation) -> TrialOp
     if has_earlier_limit and not limit and request.command == "rehearse":
         limit = "all"  # `up` would remember the earlier one.
     choice, turn = request.choice, request.turn
-    if choice and turn and len(turn.servers) < len(choice.hosts):
+    if choice and turn and choice.leaves_out(turn):
         limit = ",".join(choice.hosts[name][0] for name in turn.servers)
         up = replace(up, is_chosen=True)
     up = replace(up, rehearse=True, limit=limit, playbook_folder=playbook_folder(request))

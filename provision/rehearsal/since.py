@@ -329,7 +329,7 @@ def with_choice(report: changes.ChangeReport, schedule: Schedule) -> changes.Cha
 def _key(rehearsal: RehearsalRequest, invocation: Invocation, revision: Revision) -> str:
     """Return a text that differs with the request. An entry knows what its runs have read."""
     options, passwords = rehearsal.options, invocation.passwords
-    play, up = options.play, options.up
+    play, up, choice, turn = options.play, options.up, rehearsal.choice, rehearsal.turn
     inputs = [*play.playbooks, *rehearsal.inventories, *play.extra_vars, *up.extra_vars, up.image]
     paths = {os.path.realpath(str(text).rpartition("=")[2].rpartition("@")[2]) for text in inputs}
     existing = map(Path, filter(os.path.exists, sorted(paths)))
@@ -342,7 +342,7 @@ def _key(rehearsal: RehearsalRequest, invocation: Invocation, revision: Revision
         Path.cwd(),
         [play.given, asdict(up), rehearsal.inventories],
         [options.groups, options.run_notest],
-        [rehearsal.turn and rehearsal.turn.servers, rehearsal.choice and rehearsal.choice.kinds],
+        [turn.servers, choice.kinds] if choice and turn and choice.leaves_out(turn) else None,
         [
             passwords.password,
             passwords.become_password,

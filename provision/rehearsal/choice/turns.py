@@ -143,6 +143,10 @@ class Choice:
         }
         return {name: hosts for name, hosts in alike.items() if hosts}
 
+    def leaves_out(self, turn: Turn) -> bool:
+        """Return whether a turn has no machine for some server."""
+        return len(turn.servers) < len(self.hosts)
+
     def has_all_kinds(self, turn: Turn) -> bool:
         return {self.kinds[name] for name in turn.servers} == self.first_of_kind.keys()
 

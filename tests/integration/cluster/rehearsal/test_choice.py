@@ -5,12 +5,16 @@
 
 import json
 import os
+import subprocess
+import sys
 
 import pytest
 
+from provision.machines.docker.engine import Engine
 from provision.rehearsal.changes import cache
 from tests.integration.command_line import provision
 from tests.unit.choice import fleets, projects
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.cluster, pytest.mark.timeout(1800)]
 
@@ -107,6 +111,32 @@ def test_the_chosen_hosts_may_have_no_task_and_no_test(folder):
     provision(*SINCE, folder=folder)
     (group,) = (own for own in report_of(folder)["left_behind"] if "db1" in own["hosts"])
     assert [change["name"] for change in group["changes"]] == ["/etc/db"]
+
+
+def test_a_signal_ends_both_builds_and_leaves_no_machine(folder, tmp_path):
+    sleep = [{"command": "sleep 600"}]
+    projects.commit(folder, {TASKS: sleep})
+    projects.write(folder, {TASKS: sleep * 2})
+    roots = (tmp_path / "state", tmp_path / "cache/provision/since")
+
+    def machines():
+        filters = ({"label": f"provision.workspace={root}"} for root in roots)
+        return [
+            m for own in filters for m in Engine().client.containers.list(all=True, filters=own)
+        ]
+
+    def are_playing():
+        running = [machine for machine in machines() if machine.status == "running"]
+        return sum("sleep 600" in str(machine.top()) for machine in running) == 2
+
+    command = [sys.executable, "-m", "provision", *SINCE]
+    environment = os.environ | {"PROVISION_DIR": str(roots[0])}
+    with subprocess.Popen(command, cwd=folder, env=environment) as process:
+        try:
+            eventually(are_playing, timeout=300)
+        finally:
+            process.terminate()
+    assert (process.returncode, machines()) == (99, [])
 
 
 def test_a_new_host_needs_no_machine_of_the_revision(folder):
