@@ -104,7 +104,7 @@ class Substitutes(Vault):
 
     def __init__(self, file: Path, entries: Mapping[str, Any]) -> None:
         super().__init__({})
-        self.file = file
+        self.file, self._entries = file, entries
         self._variables = {name: value for name, value in entries.items() if name.isidentifier()}
         self._by_file = {
             (file.parent / name).resolve(): value
@@ -115,6 +115,10 @@ class Substitutes(Vault):
         self._variable_files: set[Path] = set()
         self._not_encrypted = entries.get(NOT_ENCRYPTED) or ()
         self._undefined: set[str] = set()
+
+    def apart(self) -> Substitutes:
+        """Return the same substitutes for a reader whose use of them does not count as a run's."""
+        return Substitutes(self.file, self._entries)
 
     def decrypt(self, text: str | bytes) -> str:
         """Return the substitute for a ``!vault`` value. Raises DataError if there is none."""

@@ -6,13 +6,15 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from provision.cluster.inventories import description, source
+from provision.cluster.inventories import description, passwords, source
 from provision.commands import worker
 from provision.commands.playbook_reader import PlaybookReader
 from provision.commands.variables import cluster_extra_vars, parse_extra_vars
 from provision.commands.vaults import use_for_rehearsal
 from provision.errors import EXIT_ABORTED, ProvisionError, UsageError
 from provision.inventory.rehearsal import Server
+from provision.inventory.substitutes import Substitutes
+from provision.inventory.vault import Vault
 from provision.invocation.environment import Environment
 from provision.invocation.invocation import Invocation
 from provision.playbook.collections import DEFAULT_PATH, Collections
@@ -88,12 +90,21 @@ def _order(request: RehearsalRequest, revision: Revision | None) -> _Order:
 
 @contextmanager
 def _environment(request: RehearsalRequest, invocation: Invocation) -> Iterator[Invocation]:
-    """Yield an invocation that finds the project's requirements."""
-    with tempfile.TemporaryDirectory(prefix="provision-") as scratch:
+    """Yield an invocation that finds the project's requirements, and has its own passwords.
+
+    Each revision chooses its vault itself, and only a run can lack a substitute.
+    """
+    given, path = invocation.passwords, inventory_of(request, invocation)
+    own = replace(given, keeps_inventories=True)
+    with tempfile.TemporaryDirectory(prefix="provision-") as scratch, passwords.using(own):
         environment, subject = Environment(), request.options.play.playbooks[0]
         with suppress(ProvisionError):  # A missing role counts as reading everything.
             environment = with_requirements(subject, environment, Path(scratch))
-        with invocation.within(environment) as inside:
+        with replace(invocation, passwords=own, is_quiet=True).within(environment) as inside:
+            if isinstance(vault := use_for_rehearsal(inside, path), Substitutes):
+                own.vault = vault.apart()
+            elif not given.vault and inside.ansible.get("ask_vault_pass"):
+                given.vault = Vault(vault.secrets)  # The user is asked only once.
             yield inside
 
 
@@ -128,8 +139,6 @@ def _involves_others(new: Survey) -> bool:
 
 def _servers(request: RehearsalRequest, invocation: Invocation) -> list[Server]:
     options, path = request.options, inventory_of(request, invocation)
-    use_for_rehearsal(invocation, path)
-    invocation.passwords.keeps_inventories = True
     cluster_extra_vars(options.up.extra_vars)
     limit = options.up.limit or options.play.limit or ""
     return description.read(invocation.store, path, playbook_folder(request), limit)

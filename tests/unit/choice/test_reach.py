@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from provision.errors import UsageError
+from provision.inventory import substitutes
 from provision.inventory.vault import Vault
 from tests.unit.choice.projects import DB, HOSTS, PLAYS, WEB, choose, commit, write
 
@@ -246,6 +247,16 @@ def test_in_doubt_every_host_is_reached(after, reason):
     choice = after(*DOUBTS[reason])
     assert list(choice.reasons) == ALL
     assert reason in choice.doubt
+
+
+def test_the_survey_leaves_the_substitutes_to_the_run(after, tmp_path):
+    files = {
+        "roles/db/vars/unused.yml": Vault({"a": b"a"}).encrypt("a: 1"),
+        "vault-substitutes.yml": {},
+    }
+    after(files, {TEMPLATE: "new"})
+    substitutes.find(str(tmp_path / "shop/hosts")).require_complete()
+    assert not substitutes.find(str(tmp_path / "shop/hosts")).differences()
 
 
 def test_a_limit_without_hosts_is_refused(after):

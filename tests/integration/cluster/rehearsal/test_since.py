@@ -95,8 +95,7 @@ def test_each_random_change_is_reported_and_nothing_else(repository, seed):
     repository.commit()
     script = random_changes.generate(seed)
     repository.tasks({"shell": f"set -e\n{script.text}"})
-    options = ("--no-leftovers", "--no-idempotence", "--all-hosts")
-    repository.rehearse(*options)
+    repository.rehearse("--no-leftovers", "--no-idempotence")
     assert repository.changes() == {("web1", change) for change in script.changes}
 
 
@@ -271,7 +270,8 @@ def test_only_a_new_task_fails_for_changing_something_in_each_run(repository):
 def test_a_damaged_cache_is_a_miss(repository, tmp_path):
     repository.tasks(SLOW)
     repository.commit()
-    repository.rehearse("--no-leftovers", "--no-idempotence")
+    options = ("--no-leftovers", "--no-idempotence", "--all-hosts")
+    repository.rehearse(*options)
     files = [*(tmp_path / "cache/provision/since/clusters").rglob("*.json")]
     assert files
     for file in files:
