@@ -12,6 +12,8 @@ from provision.rehearsal.choice.variables import CONTROLLER
 
 def doubts(edited: Sequence[str], old: Survey, new: Survey) -> Iterator[str]:
     """Yield the reasons why an edit has to count for every host."""
+    if not edited:  # A job for the main branch must not pass without a run.
+        yield "the working tree has no edit to choose by"
     for name in edited:
         if layout.is_for_all(Path(name)):
             yield f"{name} can change any task"

@@ -172,7 +172,7 @@ class Choice:
 
     def notes(self) -> Iterator[str]:
         if self.doubt:
-            yield f"the edit counts for all hosts, because {self.doubt}"
+            yield f"all hosts count as reached, because {self.doubt}"
         if self.removed:
             names = grouping.names(self.removed, complete=True)
             yield f"no longer in the inventory, so they keep everything: {names}"

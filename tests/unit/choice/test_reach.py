@@ -33,7 +33,6 @@ def after(tmp_path):
 
 
 NOBODY = {
-    "no edit": ({}, {}),
     "the README": ({}, {"README.md": "new"}),
     "a deleted page": ({"docs/a.md": ""}, {"docs/a.md": None}),
     "a role's README": ({}, {"roles/web/README.md": "new"}),
@@ -49,7 +48,7 @@ NOBODY = {
     "a comment in the inventory": ({}, {"hosts": f"# Servers\n{HOSTS}"}),
     "a removed host": ({"hosts": f"{HOSTS}db16\n"}, {"hosts": HOSTS}),
     "the README beside a program": (db_reads("lookup('pipe', 'date')"), {"README.md": "new"}),
-    "the reports of an earlier call": ({}, {"reports/changes.json": "{}"}),
+    "the reports of an earlier call": ({}, {"reports/changes.json": "{}", "README.md": ""}),
 }
 
 SOME = {
@@ -214,6 +213,7 @@ SOME = {
 }
 
 DOUBTS = {
+    "no edit": ({}, {}),
     "can change any task": ({}, {"roles/mail/filter_plugins/a.py": ""}),
     "ansible.cfg can change": ({}, {"ansible.cfg": "[defaults]\ninventory=hosts\nforks=2\n"}),
     "which hosts read bin/deploy": ({}, {"bin/deploy": "new"}),

@@ -103,7 +103,7 @@ def test_a_second_call_restores_the_revision_and_follows_the_inventory(repositor
     repository.tasks(SLOW, copy("/etc/path", "{{ playbook_dir }}"), copy("/etc/old", "old"))
     repository.commit()
     index = (repository.folder / ".git/index").read_bytes()
-    assert "no changes since HEAD" in repository.rehearse("--exit-on-change", "--all-hosts")
+    assert "no changes since HEAD" in repository.rehearse("--exit-on-change")
 
     repository.write({"hosts": WEB + "web2 ansible_host=198.51.100.12 ansible_user=deploy"})
     repository.tasks(SLOW, copy("/etc/path", "{{ playbook_dir }}"), copy("/etc/new", "new"))
@@ -258,7 +258,7 @@ def test_only_a_new_task_fails_for_changing_something_in_each_run(repository):
     repository.tasks(SLOW, stamp, copy("/etc/release", "{{ lookup('env', 'RELEASE') }}"))
     repository.commit()
     repository.environment["RELEASE"] = "1"
-    assert "no changes since HEAD" in repository.rehearse("--exit-on-change", "--all-hosts")
+    assert "no changes since HEAD" in repository.rehearse("--exit-on-change")
     assert repository.changes("repeated") == {("web1", "~ file /etc/stamp")}
     repository.environment["RELEASE"] = "2"  # The cached machines would have the first value.
     repository.tasks(SLOW, stamp, copy("/etc/release", "2"), {"name": "Again", "command": "true"})
@@ -270,13 +270,12 @@ def test_only_a_new_task_fails_for_changing_something_in_each_run(repository):
 def test_a_damaged_cache_is_a_miss(repository, tmp_path):
     repository.tasks(SLOW)
     repository.commit()
-    options = ("--no-leftovers", "--no-idempotence", "--all-hosts")
-    repository.rehearse(*options)
+    repository.rehearse("--no-leftovers", "--no-idempotence")
     files = [*(tmp_path / "cache/provision/since/clusters").rglob("*.json")]
     assert files
     for file in files:
         file.write_text("{")
-    assert "no changes since HEAD" in repository.rehearse(*options)
+    assert "no changes since HEAD" in repository.rehearse("--no-leftovers", "--no-idempotence")
 
 
 def test_a_signal_leaves_no_machine_and_no_folder(repository, tmp_path):
@@ -288,7 +287,7 @@ def test_a_signal_leaves_no_machine_and_no_folder(repository, tmp_path):
     (tmp_path / "tmp").mkdir()
     environment = os.environ | repository.environment | {"TMPDIR": str(tmp_path / "tmp")}
     words = ("rehearse", "site.yml", "-i", "hosts", "--since", "HEAD", "--no-leftovers")
-    command = [sys.executable, "-m", "provision", *words, "--all-hosts"]
+    command = [sys.executable, "-m", "provision", *words]
     with subprocess.Popen(
         command, cwd=repository.folder, env=environment, process_group=0
     ) as process:
