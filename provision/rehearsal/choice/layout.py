@@ -1,5 +1,6 @@
 """Tell from the place of a file in a repository what it can mean for a playbook."""
 
+import os
 import re
 from collections.abc import Iterator
 from contextlib import suppress
@@ -14,6 +15,7 @@ _NOTICE = re.compile(
 _PAGE = re.compile(r"(?i).*\.(md|rst|adoc)|docs?/.*")
 _OF_TOOLS = re.compile(
     r"(.*/)?(\.(github|gitlab|circleci|vscode|idea)/.*|molecule/.*|renovate\.json|mkdocs\.yml"
+    r"|\.config/(ansible-lint|yamllint).*"
     r"|\.(gitignore|editorconfig|ansible-lint.*|yamllint.*|pre-commit.*|travis\.yml|gitlab-ci\.yml))"
 )
 _CONTENT = ("files", "templates", "tasks", "handlers", "vars", "defaults", "meta")
@@ -67,6 +69,14 @@ def is_in_role(file: Path, root: Path) -> bool:
         for folder in file.parents
         if root in folder.parents and not any(map(is_playbook, folder.glob("*.y*ml")))
     )
+
+
+def is_named_by_script(file: Path, inventory: Path) -> bool:
+    """Return whether an inventory is a script that has a file's name in quotes."""
+    if not inventory.is_file() or not os.access(inventory, os.X_OK):
+        return False
+    name = re.escape(file.name)
+    return bool(re.search(rf"""[/'"]{name}['"]""", inventory.read_text("utf-8", "replace")))
 
 
 def needs_its_name(name: str) -> bool:

@@ -23,6 +23,7 @@ from provision.runner.play.hosts import batches
 
 _NAME = re.compile(r"\w[\w.-]*\w|\w")
 _NEW_GROUPS, _GIVEN = "new groups", "variables for other hosts"
+_DATA = (".csv", ".ini", ".json", ".toml", ".yaml", ".yml")
 _ON_CONTROLLER = (Trait.USES_CONTROLLER, Trait.RUNS_LOCAL_PROGRAMS)
 
 
@@ -138,6 +139,8 @@ class Edit:
             return False
         if layout.has_variables(Path(name)) or file.is_relative_to(self.inventory):
             return not self.has_vars_plugins
+        if file.suffix in _DATA and layout.is_named_by_script(file, self.inventory):
+            return True
         is_playbook = file in self.playbooks or layout.is_playbook(file)
         return is_playbook or layout.is_in_role(file, self.root)
 

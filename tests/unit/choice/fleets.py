@@ -164,7 +164,7 @@ def _edit_structure(chance, hosts, plays):
         case 1:
             del hosts[group][names[-1]]
         case 2:
-            hosts[group][chance.choice(names)]["site"] = "west"
+            hosts[group][chance.choice(names[:2])]["site"] = "west"
         case 3:
             hosts[group] = {names[-1]: hosts[group][names[-1]], **hosts[group]}
         case 4:

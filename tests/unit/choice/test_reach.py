@@ -259,6 +259,18 @@ def test_the_survey_leaves_the_substitutes_to_the_run(after, tmp_path):
     assert not substitutes.find(str(tmp_path / "shop/hosts")).differences()
 
 
+def test_the_data_of_an_inventory_script_reaches_the_hosts_that_it_changes(tmp_path):
+    def servers(workers):
+        return {"web": WEB, "db": DB, "_meta": {"hostvars": {"web7": {"workers": workers}}}}
+
+    folder = tmp_path / "shop"
+    write(folder, {"list": "#!/bin/sh\ncat 'servers.json'\n"})
+    (folder / "list").chmod(0o755)
+    commit(folder, {"ansible.cfg": "[defaults]\ninventory = list\n", "servers.json": servers(2)})
+    write(folder, {"servers.json": servers(8)})
+    assert list(choose(folder).reasons) == ["web7"]
+
+
 def test_a_limit_without_hosts_is_refused(after):
     with pytest.raises(UsageError, match="no host"):
         after({}, {}, limit="wbe")
