@@ -18,6 +18,7 @@ from provision.inventory.vault import Vault
 from provision.invocation.environment import Environment
 from provision.invocation.invocation import Invocation
 from provision.playbook.collections import DEFAULT_PATH, Collections
+from provision.printing import heading
 from provision.rehearsal import old_tree
 from provision.rehearsal.changes.revision import Revision
 from provision.rehearsal.choice import reach
@@ -31,6 +32,7 @@ from provision.rehearsal.request import (
     playbook_folder,
     require_playbook,
 )
+from provision.terminal import quantity
 from provision.testing.stages import with_requirements
 
 
@@ -56,6 +58,8 @@ def choose(
             count = sum(not server.absence for server in servers)
             if not count or (revision is None and count <= MOST_WITHOUT_SAMPLING):
                 return None
+            if count > MOST_WITHOUT_SAMPLING:
+                heading(f"Choosing among {quantity(count, 'host')}")
             order = _order(request, revision)
             new = _survey(order, inside, servers)
     except ProvisionError:

@@ -18,8 +18,10 @@ from provision.rehearsal.changes.record import Record, State
 from provision.rehearsal.changes.revision import files_of
 from provision.rehearsal.observer import Observer
 from provision.rehearsal.secrecy import Secrets, words_of
+from provision.report.changes import CLUSTER
 from provision.report.record import CommandRecord, TaskRecord
 from provision.runner.events import Subscriber, Turn
+from provision.terminal import quantity
 from provision.testing.stages import Trial
 from provision.testing.verdict import PlaybookRun
 
@@ -75,7 +77,10 @@ class Witness(Observer):
     def state(self) -> State:
         self._during_run.close()
         problems = self.problems()  # This waits until the machines are at rest.
-        return State(record.take(self.cluster, self.replacements, kept=self._kept), problems)
+        with self.trial.invocation.open_output() as output, output.phase("Recording") as phase:
+            machines = record.take(self.cluster, self.replacements, kept=self._kept)
+            phase.result = quantity(len(machines.keys() - {CLUSTER}), "machine")
+        return State(machines, problems)
 
     def secrets(self) -> Secrets:
         required = inputs.texts(inputs.of_requirements(self.inputs.paths))
