@@ -77,6 +77,18 @@ def installed_ansible() -> InstalledAnsible | None:
     return None
 
 
+def ansible_sites() -> list[Path]:
+    """Return the folders of all installations. The package `ansible` has its collections there."""
+    first = installed_ansible()
+    return [first.site, *_other_sites(first.site, os.environ.get("PATH", ""))] if first else []
+
+
+@cache
+def _other_sites(first: Path, path: str) -> list[Path]:
+    sites = dict.fromkeys(core.parent for core in _candidates())
+    return [site for site in sites if site != first and (site / "ansible_collections").is_dir()]
+
+
 def followed_version() -> dict[str, Any]:
     """Return ``ansible_version``: the installed ansible-core's, within the followed releases."""
     installed = installed_ansible()

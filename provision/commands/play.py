@@ -109,6 +109,11 @@ def _play(
     if request.list_tasks or request.list_tags or request.list_hosts:
         _list(request, reader, whole, variables, hides_secrets=configured.hides_secrets)
         return Played()
+    if configured.decisive:
+        raise UsageError(
+            f"nothing has run, because provision cannot follow {', '.join(configured.decisive)}",
+            hint="remove the setting if the playbook does not need it, or use ansible-playbook",
+        )
     inventory = reader.inventory(request.sources, whole)
     refuse_real_hosts(invocation, inventory)
     isolation = request.isolation or isolation_of(inventory)

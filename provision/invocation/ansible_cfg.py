@@ -23,6 +23,7 @@ from provision.agent.spec import FALSE_WORDS, TRUE_WORDS
 from provision.errors import DataError, Location, UsageError
 from provision.invocation.known_settings import (
     AS_ANSIBLE_SETTINGS,
+    DECISIVE_KEYS,
     OTHER_PLACES,
     SETTINGS,
     UNUSED_VARIABLES,
@@ -64,6 +65,7 @@ FLAGS = {
 _CONNECTION_VARIABLES = {
     "become_exe": "ansible_become_exe",
     "become_flags": "ansible_become_flags",
+    "executable": "ansible_shell_executable",
     "python_interpreter": "ansible_python_interpreter",
     "remote_port": "ansible_port",
     "ssh_args": "ansible_ssh_args",
@@ -158,6 +160,12 @@ class AnsibleSettings:
                 f"the strategy '{name}' does not exist", hint=f"use one of: {', '.join(STRATEGIES)}"
             )
         return name
+
+    @property
+    def decisive(self) -> list[str]:
+        """Return the unused settings without which a playbook could have other results."""
+        keys = (text.split()[0].removeprefix("$ANSIBLE_").lower() for text in self.unused)
+        return [text for text, key in zip(self.unused, keys, strict=True) if key in DECISIVE_KEYS]
 
     @property
     def variables(self) -> dict[str, Any]:

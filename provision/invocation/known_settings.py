@@ -84,6 +84,7 @@ SETTINGS = (
         ("private_key_file", "path", "--private-key"),
         ("transport", "text", "--connection"),
         ("interpreter_python", "text", "ansible_python_interpreter", "ANSIBLE_PYTHON_INTERPRETER"),
+        ("executable", "text", "the shell of the module `shell`, as in ansible_shell_executable"),
         ("forks", "number", "--forks"),
         ("timeout", "number", "--timeout"),
         ("task_timeout", "limit", "the default `timeout` of tasks in seconds; 0 for no limit"),
@@ -224,7 +225,7 @@ AS_ANSIBLE_SETTINGS = (
 # polling. They are ignored without a warning.
 _IRRELEVANT_BY_SECTION = {
     "defaults": """agnostic_become_prompt command_warnings cow_selection cowpath
-        cowsay_enabled_stencils executable internal_poll_interval local_tmp localhost_warning
+        cowsay_enabled_stencils internal_poll_interval local_tmp localhost_warning
         module_compression nocows pipelining poll_interval retry_files_save_path
         show_task_path_on_failure syslog_facility use_persistent_connections
         worker_session_isolation""",
@@ -252,6 +253,7 @@ _FIXED_VALUES = {
     "inject_invocation": "false",
     "jinja2_native": "true",
     "keep_remote_files": "false",
+    "playbook_vars_root": "top",
     "retry_files_enabled": "false",
     "show_per_host_start": "false",
     "system_warnings": "true",
@@ -291,6 +293,15 @@ UNUSED_VARIABLES = frozenset(f"ANSIBLE_{name.upper()}" for name in _OTHER_VARIAB
     setting.variable for setting in SETTINGS
 }
 """Variables of ansible-core that provision ignores. Other variables may belong to a playbook."""
+
+
+DECISIVE_KEYS = frozenset(
+    (
+        *("null_representation", "playbook_vars_root", "precedence", "private_key"),
+        *("sudo_chdir", "sudo_user", "yaml_filename_ext", "yaml_valid_extensions"),
+    )
+)
+"""The unused settings with which Ansible would get other values, or log in as somebody else."""
 
 
 def is_known(section: str, key: str) -> bool:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from provision.errors import DataError, nearest
-from provision.installed_ansible import installed_ansible
+from provision.installed_ansible import ansible_sites, installed_ansible
 from provision.located import plain_yaml
 from provision.resources import shipped_collection
 
@@ -111,11 +111,9 @@ class Collections:
 
     def folders(self) -> list[Path]:
         """Return all folders of collections, highest precedence first."""
-        ansible = installed_ansible()
-        site = [ansible.site] if ansible else []
         return [
             folder if folder.name == _FOLDER else folder / _FOLDER
-            for folder in (*self._playbook_folders, *self._path, *site)
+            for folder in (*self._playbook_folders, *self._path, *ansible_sites())
         ]
 
     def names(self) -> list[str]:

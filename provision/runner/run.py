@@ -115,17 +115,15 @@ def run(
 
 
 def _may_start(run: RunState, playbook: Playbook) -> bool:
-    """Return whether a playbook starts. ansible-playbook starts none after a host has failed."""
+    """Return whether a playbook starts. None does after a host has failed."""
     lost_hosts = sorted(run.failed | run.unreachable)
     if not lost_hosts:
         return True
-    if run.options.as_ansible:
-        return False
     run.warn(
-        f"{playbook.path.name} runs on the other hosts, although an earlier playbook failed on "
+        f"{playbook.path.name} does not start, because an earlier playbook failed on "
         f"{grouping.names(lost_hosts)}"
     )
-    return True
+    return False
 
 
 def _run_playbook(run: RunState, playbook: Playbook) -> bool:

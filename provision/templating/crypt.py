@@ -7,6 +7,7 @@ lazy import bcrypt
 lazy from passlib import hash as methods
 
 from provision.errors import TemplateError
+from provision.templating.once import once
 
 _ALPHABET = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _BCRYPT_ALPHABET = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
@@ -70,6 +71,12 @@ def hash_password(
         raise TemplateError(
             f"{rounds} rounds are not supported", hint=f"use {limits.fewest} to {limits.most}"
         )
+    return _hashed(str(password), kind, str(salt), count, ident)
+
+
+@once(256)
+def _hashed(password: str, kind: str, salt: str, count: int, ident: str | None) -> str:
+    """Return a hash. Hosts often share one, which takes about a second."""
     if kind == "bcrypt":
         return _bcrypt(password, salt, count, ident or "2b")
     settings = {"salt": salt} if kind == "md5" else {"salt": salt, "rounds": count}

@@ -5,7 +5,7 @@ from typing import Any
 from provision.errors import MissingFile, PlaybookError
 from provision.playbook.catalog import STATEMENTS
 from provision.playbook.loader import LoadedRole, load_role
-from provision.playbook.model import Node
+from provision.playbook.model import Node, walk
 from provision.runner.actions.include_tasks import refuse_endless_include
 from provision.runner.context import Action, TaskContext
 from provision.runner.keywords import as_bool
@@ -31,6 +31,9 @@ def run(context: TaskContext) -> Result:
         public = args.get("public")
         if state.options.private_role_vars is False if public is None else public:
             play.add_roles([dependency.role for dependency in roles], ())
+    if context.extras and (cursor := play.cursors.get(context.host)):
+        handlers = (task for dependency in roles for task in walk(dependency.handlers))
+        cursor.handler_extras |= {task.id: context.inherited() for task in handlers}
     keys = play.role_keys(context.host)
     repeats = as_bool(args.get("allow_duplicates", True))
     nodes: list[Node] = []

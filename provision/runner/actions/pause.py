@@ -9,10 +9,11 @@ import termios
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 from provision.agent.spec import Param, Spec
+from provision.errors import TaskFailed
 from provision.runner import private_values
 from provision.runner.context import Action, TaskContext
 from provision.runner.events import PluginOutput
@@ -21,6 +22,8 @@ from provision.runner.outcome import Result
 ANSWER_LIMIT = 10.0
 """Seconds to wait for an answer to Ctrl-C. A script that sends it expects the run to end."""
 _CTRL_C = b"\x03"
+_LONGEST_LINE = 4096
+"""A terminal has no longer lines."""
 _LOCAL_MODES, _SPECIAL_KEYS = 3, 6
 
 
@@ -36,10 +39,12 @@ def run(context: TaskContext) -> Result:
     elif sys.stdin.isatty():
         prompt = args["prompt"] or "Press enter to continue, Ctrl+C to interrupt"
         prompt = context.run.secrets.hide(context.censor.text(prompt))
-        if args["echo"]:
-            user_input = input(f"{prompt}: ")
+        prompt += ": " if args["echo"] else " (output is hidden): "
+        if _can_read_keys():
+            user_input = _read_line(context, prompt)
         else:
-            user_input = getpass.getpass(f"{prompt} (output is hidden): ")
+            user_input = input(prompt) if args["echo"] else getpass.getpass(prompt)
+        if not args["echo"]:
             private_values.add_answer(user_input)
         message = "Paused until the user continued"
     else:
@@ -65,7 +70,7 @@ def _wait(context: TaskContext, seconds: float) -> None:
     """Wait for some time. On a terminal, Ctrl-C followed by C ends the wait early.
 
     Raises:
-        KeyboardInterrupt: The user has aborted the run.
+        TaskFailed, KeyboardInterrupt: See ``_ask_whether_to_continue``.
     """
     if not _can_read_keys():
         context.sleep(seconds)
@@ -74,11 +79,33 @@ def _wait(context: TaskContext, seconds: float) -> None:
         if context.args["prompt"] and not context.censor.no_log:
             _show(context, context.args["prompt"])
         _show(context, "To continue early, press Ctrl-C and then C.")
-        if _wait_for_key((_CTRL_C,), seconds) is None:
-            return
-        _show(context, "Press C to continue, or A to abort.")
-        if _wait_for_key((b"c", b"a", _CTRL_C), ANSWER_LIMIT) != b"c":
-            raise KeyboardInterrupt
+        if _wait_for_key((_CTRL_C,), seconds):
+            _ask_whether_to_continue(context)
+
+
+def _read_line(context: TaskContext, prompt: str) -> str:
+    """Return a line from the terminal, which is empty after Ctrl-C and C."""
+    with _without_interrupt(hidden=0 if context.args["echo"] else termios.ECHO):
+        sys.stdout.write(prompt)
+        sys.stdout.flush()
+        line = os.read(sys.stdin.fileno(), _LONGEST_LINE)
+    if not (context.args["echo"] and line.endswith(b"\n")):
+        sys.stdout.write("\n")
+    if not line.endswith(_CTRL_C):
+        return line.decode(errors="replace").removesuffix("\n")
+    with _single_keys():
+        _ask_whether_to_continue(context)
+    return ""
+
+
+def _ask_whether_to_continue(context: TaskContext) -> None:
+    """Raise TaskFailed after A, so that `always` runs, and KeyboardInterrupt without an answer."""
+    _show(context, "Press C to continue, or A to abort.")
+    key = _wait_for_key((b"c", b"a", _CTRL_C), ANSWER_LIMIT)
+    if key == b"a":
+        raise TaskFailed("the user has aborted the pause")
+    if key != b"c":
+        raise KeyboardInterrupt
 
 
 def _show(context: TaskContext, text: str) -> None:
@@ -97,14 +124,25 @@ def _can_read_keys() -> bool:
     return is_in_foreground and not has_early_answers
 
 
+def _single_keys() -> AbstractContextManager[None]:
+    """Receive keys at once."""
+    return _without_interrupt(hidden=termios.ICANON | termios.ECHO)
+
+
 @contextmanager
-def _single_keys() -> Iterator[None]:
-    """Receive keys at once, and Ctrl-C as a key. Its signal would also end the calling program."""
+def _without_interrupt(hidden: int) -> Iterator[None]:
+    """Receive Ctrl-C as a key that ends a line. Its signal would also end the calling program.
+
+    Parameters:
+        hidden: The local modes to turn off.
+    """
     previous = termios.tcgetattr(sys.stdin)
     modes = termios.tcgetattr(sys.stdin)
-    modes[_LOCAL_MODES] &= ~(termios.ICANON | termios.ECHO)
+    modes[_LOCAL_MODES] &= ~hidden
     modes[_SPECIAL_KEYS][termios.VINTR] = os.fpathconf(sys.stdin.fileno(), "PC_VDISABLE")
-    modes[_SPECIAL_KEYS][termios.VMIN] = 1
+    modes[_SPECIAL_KEYS][termios.VEOL] = _CTRL_C
+    if hidden & termios.ICANON:
+        modes[_SPECIAL_KEYS][termios.VMIN] = 1
     try:
         termios.tcsetattr(sys.stdin, termios.TCSANOW, modes)
         yield

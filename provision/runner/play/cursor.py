@@ -105,6 +105,7 @@ class Cursor:
     Attributes:
         failed: The host has failed, and no rescue caught it.
         notified: The handlers to run at the next flush, by the names in the notifications.
+        handler_extras: The items and variables of the last include of a handler's role, by its ID.
         resumed: The handlers that an earlier run left, by section from the play's end. They join
             ``notified`` at the start of their section.
     """
@@ -117,6 +118,7 @@ class Cursor:
     failed: bool = False
     notified: list[str] = field(default_factory=list)
     resumed: dict[int, list[str]] = field(default_factory=dict)
+    handler_extras: dict[int, Extras] = field(default_factory=dict)
     _due: dict[int, str] = field(default_factory=dict)
     _stack: list[_Frame] = field(default_factory=list)
     _step: Step | None = None
@@ -344,7 +346,8 @@ class Cursor:
         while frame.index < len(tasks):
             task = tasks[frame.index]
             if task.id in self._due:
-                return Step(task, (*frame.path, frame.index), frame.extras, handler=True)
+                extras = self.handler_extras.get(task.id, frame.extras)
+                return Step(task, (*frame.path, frame.index), extras, handler=True)
             frame.index += 1
         self._stack.pop()
         return None

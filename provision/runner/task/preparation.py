@@ -92,6 +92,8 @@ class TaskPreparation:
         with recording(self.censor.reads):
             arguments = arguments or prepare_arguments(task, self.spec, scope, self._play)
         args = dict(arguments.validated)
+        if task.action == "shell" and arguments.given.get("executable") in (None, ""):
+            args["executable"] = self._shell(scope) or args.get("executable")
         self.censor.path = str(args.get("dest") or args.get("path") or "")
         if secrets := self.spec.secrets(args):
             self.censor.add_secrets(secrets)
@@ -176,6 +178,14 @@ class TaskPreparation:
                 at=self.task.at,
             )
         return limit or None
+
+    def _shell(self, scope: Scope) -> str | None:
+        """Return the shell of the host that runs the task, if a variable or a setting names one."""
+        variables = self.delegate.scope if self.delegate else scope
+        for name in (implied.SHELL, "ansible_executable"):
+            if name in variables and variables[name] is not OMIT:
+                return str(variables[name])
+        return self._run.options.connection_variables.get(implied.SHELL)
 
     def _open_files_limit(self, scope: Scope) -> int:
         """Return the module's soft limit on open files, or 0 to keep the node's limit."""

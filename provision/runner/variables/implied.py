@@ -25,6 +25,7 @@ _SPELLINGS = (
 )
 _OTHER_SPELLING = dict(_SPELLINGS) | {second: first for first, second in _SPELLINGS}
 
+SHELL = "ansible_shell_executable"
 OF_CONNECTION = frozenset({*_OTHER_SPELLING, "ansible_connection_user", "ansible_shell_executable"})
 """The names that describe the delegate in a delegated task."""
 
@@ -37,7 +38,7 @@ def defaults_of(options: RunOptions) -> dict[str, Any]:
         "ansible_pipelining": True,
         "ansible_port": options.connection_variables.get("ansible_port"),
         "ansible_private_key_file": options.private_key and str(options.private_key),
-        "ansible_shell_executable": "/bin/sh",
+        "ansible_shell_executable": options.connection_variables.get(SHELL, "/bin/sh"),
         "ansible_timeout": int(options.timeout or 10),
     }
     known = {name: value for name, value in values.items() if value is not None}

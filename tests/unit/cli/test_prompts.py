@@ -64,7 +64,7 @@ def test_vars_prompt_asks_for_the_variables_of_a_play(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("answer", "exit_code"),
-    [("C", 0), ("a", EXIT_ABORTED), ("\x03", EXIT_ABORTED), ("", EXIT_ABORTED)],
+    [("C", 0), ("a", 2), ("\x03", EXIT_ABORTED), ("", EXIT_ABORTED)],
     ids=["continue", "abort", "Ctrl-C again", "no answer"],
 )
 def test_ctrl_c_during_a_pause_asks_whether_to_continue(tmp_path, answer, exit_code):
@@ -79,4 +79,26 @@ def test_ctrl_c_during_a_pause_asks_whether_to_continue(tmp_path, answer, exit_c
         terminal.wait_for("Press C to continue", timeout=120)
         terminal.type(answer)
         output = terminal.finish(exit_code, timeout=120)
-    assert ("went on" in output) == (exit_code == 0)
+    assert ('"msg": "went on"' in output) == (exit_code == 0)
+
+
+@pytest.mark.parametrize(
+    ("keys", "exit_code", "line"),
+    [(["yes\n"], 0, "got <yes>"), (["no\x03", "c"], 0, "got <>"), (["\x03", "a"], 2, "")],
+    ids=["answer", "continue", "abort"],
+)
+def test_always_runs_however_a_prompt_ends(tmp_path, keys, exit_code, line):
+    (tmp_path / "site.yml").write_text(
+        "- hosts: all\n  gather_facts: false\n  tasks:\n"
+        "  - block:\n    - {pause: {prompt: Go on}, register: answer, run_once: true}\n"
+        "    - debug: {msg: 'got <{{ answer.user_input }}>'}\n"
+        "    always: [{debug: {msg: '{{ inventory_hostname }} is back'}}]\n"
+    )
+    command = [str(PROVISION), "play", "site.yml", "-i", "a,b", "-c", "local"]
+    with on_terminal(command, tmp_path) as terminal:
+        for text, key in zip(("Go on: ", "Press C to continue"), keys, strict=False):
+            terminal.wait_for(text, timeout=120)
+            terminal.type(key)
+        output = terminal.finish(exit_code, timeout=120)
+    assert "a is back" in output and "b is back" in output
+    assert line in output if line else "got <" not in output

@@ -99,13 +99,10 @@ def test_apt_fetches_missing_lists_only_if_ansible_would(monkeypatch, as_ansible
     assert len(updates) == fetches
 
 
-@pytest.mark.parametrize(
-    ("switch", "failing", "starts", "warns"),
-    [("", "one", True, True), ("1", "one", False, False), ("1", "neither", True, False)],
-)
-def test_a_failed_host_keeps_the_next_playbook_from_starting(
-    tmp_path, switch, failing, starts, warns
-):
+@pytest.mark.parametrize("switch", ["0", "1"])
+@pytest.mark.parametrize("failing", ["one", "none"])
+def test_a_failed_host_keeps_the_next_playbook_from_starting(tmp_path, switch, failing):
+    starts = failing == "none"
     tasks = {
         "first.yml": f"{{fail: , when: inventory_hostname == '{failing}'}}",
         "second.yml": "debug: {msg: second has started}",
@@ -117,4 +114,4 @@ def test_a_failed_host_keeps_the_next_playbook_from_starting(
     result = forked.run(arguments, cwd=tmp_path, env=env, timeout=100, merge_output=True)
     assert result.returncode == (2 if failing == "one" else 0), result.stdout
     assert ("second has started" in result.stdout) == starts
-    assert ("an earlier playbook failed on one" in result.stdout) == warns
+    assert ("an earlier playbook failed on one" in result.stdout) != starts
