@@ -22,7 +22,7 @@ lazy from provision.cluster.inventories import (
     source,
     unchanged,
 )
-lazy from provision.cluster.inventories.whole import add_other_hosts
+lazy from provision.cluster.inventories.whole import add_other_hosts, follow_order
 lazy from provision.cluster.model.declaration import Declaration
 lazy from provision.cluster.project.project_file import is_same_inventory, read_project_file
 lazy from provision.cluster.rehearsal import controller
@@ -194,6 +194,8 @@ def _merge(
     sources = merged.read_all(cluster.store, declaration)
     if whole is None or not sources or declaration.inventory_machines:
         merged.add_to(inventory, cluster.store, declaration, sources)
+        if whole and sources:
+            follow_order(inventory, list(sources.values()), keeps_roles=not whole.as_written)
         return
     declared_nodes = {host.name for source in sources.values() for host in roles.members(source)}
     if whole.job_sources:

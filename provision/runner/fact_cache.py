@@ -15,7 +15,8 @@ from typing import Any, Protocol
 from urllib.parse import quote
 
 from provision import whole_file
-lazy from provision.templating.plugins import PLUGINS, without_marks
+lazy from provision.templating.plugin_values import without_marks
+lazy from provision.templating.plugins import PLUGINS
 
 
 class FactCache(Protocol):

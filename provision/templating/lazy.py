@@ -33,11 +33,14 @@ class LazyDict(dict[Any, Any]):
 
     def __getitem__(self, key: Any) -> Any:
         if key in self._pending:
-            value = wrap(super().__getitem__(key), self._scope)
+            value = self._render(key)
             super().__setitem__(key, value)
             self._pending.discard(key)
             return value
         return super().__getitem__(key)
+
+    def _render(self, key: Any) -> Any:
+        return wrap(super().__getitem__(key), self._scope)
 
     def __setitem__(self, key: Any, value: Any) -> None:
         super().__setitem__(key, value)

@@ -14,7 +14,7 @@ import logging
 import re
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from importlib import import_module
 from pathlib import Path
 from types import ModuleType
@@ -23,12 +23,23 @@ from typing import Any
 from provision.errors import TemplateError
 from provision.extras import install_command
 from provision.installed_ansible import how_to_install, installed_ansible
-from provision.located import is_trusted
 from provision.templating import ansible_shortcuts, older_plugins
 from provision.templating.lazy import finalize
+from provision.templating.plugin_values import (
+    Variables,
+    for_plugin,
+    returned,
+    with_trust,
+    without_marks,
+)
 from provision.templating.purity import REPLACEMENTS
 from provision.templating.scope import Scope
-from provision.templating.undefined import Undefined
+from provision.templating.undefined import (
+    Undefined,
+    UndefinedUse,
+    UndefinedVariable,
+    error_placeholder,
+)
 lazy from provision.templating.fallbacks import FALLBACKS, full_name
 
 Function = Callable[..., Any]
@@ -86,7 +97,7 @@ class Plugins:
             if fallback is None:
                 raise
             function = None
-        return function or (_adapt(kind, fallback, _plain) if fallback else None)
+        return function or (_adapt(kind, fallback, for_plugin) if fallback else None)
 
     def _from_collection(self, kind: str, name: str) -> Function | None:
         with _lock:
@@ -103,7 +114,7 @@ class Plugins:
             return None
         except Exception as error:  # noqa: BLE001 - for example, the collection removed the plugin
             raise TemplateError(str(error)) from None
-        return plugin and _adapt(kind, plugin.j2_function, _mark_trusted)
+        return plugin and _adapt(kind, plugin.j2_function, with_trust)
 
     def lookup(self, name: str) -> Function | None:
         """Return a function that runs a lookup from the user's folders or a collection, or None.
@@ -265,7 +276,7 @@ def _functions(kind: str, file: Path) -> dict[str, Function]:
         logging.getLogger(__name__).warning("[WARNING]: %s is not used: %s%s", file, error, hint)
         return {}
     return {
-        name: _adapt(kind, function, _plain)
+        name: _adapt(kind, function, for_plugin)
         for name, function in plugins.items()
         if "." not in name
     }
@@ -281,7 +292,7 @@ def _standalone(kind: str, folder: Path, name: str) -> Function | None:
     with contextlib.suppress(Exception):  # The loader then reports the error.
         (file,) = (file for file in folder.glob("*.py") if entry.search(file.read_bytes()))
         if not re.search(_NEEDS_ANSIBLE, file.read_bytes()):
-            return _adapt(kind, _defined(kind, file)[name], _plain)
+            return _adapt(kind, _defined(kind, file)[name], for_plugin)
     return None
 
 
@@ -310,9 +321,14 @@ def _adapt(kind: str, function: Function, convert: Function) -> Function:
     jinja_arg_count = 1 if hasattr(function, "jinja_pass_arg") else 0
 
     def call(*args: Any, **kwargs: Any) -> Any:
-        result = without_marks(
-            function(*args[:jinja_arg_count], *convert(args[jinja_arg_count:]), **convert(kwargs))
-        )
+        try:
+            arguments = [convert(value) for value in args[jinja_arg_count:]]
+            options = {name: convert(value) for name, value in kwargs.items()}
+            result = returned(function(*args[:jinja_arg_count], *arguments, **options))
+        except UndefinedUse as use:
+            return Undefined(str(use), use.owner, use.name)
+        except UndefinedVariable as error:
+            return error_placeholder(error)
         return bool(result) if kind == "test" else result
 
     call.__dict__.update(getattr(function, "__dict__", {}))
@@ -335,7 +351,9 @@ def _run_lookup(
         if fact := option_from_facts(names, scope):
             raise TemplateError(f"the host has sent a fact with the name of its option '{fact}'")
         arguments = without_marks(finalize(terms, markers.create))
-        values = plugin.run(arguments, variables=Variables(scope), **_plain(options))
+        values = plugin.run(
+            arguments, variables=Variables(scope), **without_marks(finalize(options))
+        )
         return markers.extract(values)
 
     # Some lookups only work while ansible-core evaluates a template.
@@ -404,65 +422,3 @@ def option_from_facts(names: Iterable[str], variables: Mapping[str, Any]) -> str
     options = [name for name in sorted(names) if name in variables]
     facts = (options and variables.get("ansible_facts")) or {}
     return next((name for name in options if name.removeprefix("ansible_") in facts), None)
-
-
-class Variables(Mapping[str, Any]):
-    """The variables as foreign plugins see them. Each is rendered on first access.
-
-    Later accesses return the same object, since some plugins change it.
-    """
-
-    def __init__(self, scope: Scope) -> None:
-        self._scope = scope
-        self._rendered: dict[str, Any] = {}
-
-    def __getitem__(self, key: str) -> Any:
-        if key not in self._rendered:
-            self._rendered[key] = _plain(self._scope[key])
-        return self._rendered[key]
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._scope)
-
-    def __len__(self) -> int:
-        return sum(1 for _ in self)
-
-    def copy(self) -> dict[str, Any]:
-        """Return the variables that can be rendered."""
-        rendered = {}
-        for key in self:
-            with contextlib.suppress(TemplateError):
-                rendered[key] = self[key]
-        return rendered
-
-
-def _plain(value: Any) -> Any:
-    """Return data of built-in types, without the marks that make text a template."""
-    return without_marks(finalize(value))
-
-
-def _mark_trusted(value: Any) -> Any:
-    """Return plain data with ansible-core's mark on the user's own text.
-
-    Plugins can evaluate the user's text as an expression. Text from nodes gets no such mark.
-    """
-    tags = import_module("ansible._internal._datatag._tags")
-
-    def mark(part: Any) -> Any:
-        if is_trusted(part):
-            return tags.TrustedAsTemplate().tag(str(part))
-        if isinstance(part, dict):
-            return {without_marks(key): mark(item) for key, item in part.items()}
-        return [mark(item) for item in part] if isinstance(part, list) else without_marks(part)
-
-    return mark(finalize(value))
-
-
-def without_marks(value: Any) -> Any:
-    """Return a value without ansible-core's marks, such as the origin of a string."""
-    for kind in (str, int, float):
-        if isinstance(value, kind):
-            return value if isinstance(value, bool) else kind(value)
-    if isinstance(value, dict):
-        return {without_marks(key): without_marks(item) for key, item in value.items()}
-    return [without_marks(item) for item in value] if isinstance(value, list | tuple) else value

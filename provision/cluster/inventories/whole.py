@@ -49,6 +49,27 @@ def add_other_hosts(
     return set(origins)
 
 
+def follow_order(inventory: Inventory, sources: Sequence[Inventory], *, keeps_roles: bool) -> None:
+    """Give `all` and the groups of roles the order of the user's inventories, and add no host.
+
+    Parameters:
+        keeps_roles: as for ``add_other_hosts``.
+    """
+
+    def arrange(own: InventoryData) -> InventoryData:
+        for name in ("all", *(() if keeps_roles else names.ROLE_GROUPS)):
+            group = own.group(name)
+            members = {host.name: host for host in group.members()}
+            written = [host for source in sources for host in source.groups_map().get(name, ())]
+            for host in dict.fromkeys([*written, *members]):
+                if host in members:
+                    group.remove_host(members[host])
+                    group.add_host(members[host])
+        return own
+
+    inventory.arrange(arrange)
+
+
 def empty_groups(inventory: Inventory, groups: Collection[str]) -> None:
     """Take all hosts and children out of some groups, which keep their variables."""
 

@@ -30,7 +30,8 @@ from provision.runner.foreign.variable_manager import HostVars, as_written
 from provision.runner.keywords import render_bool
 from provision.runner.outcome import Result, add_lines
 from provision.runner.play.cursor import Step
-from provision.templating.plugins import PLUGINS, Variables, how_to_upgrade, without_marks
+from provision.templating.plugin_values import Variables, without_marks
+from provision.templating.plugins import PLUGINS, how_to_upgrade
 
 
 def run(context: TaskContext) -> Result:

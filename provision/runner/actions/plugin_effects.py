@@ -12,7 +12,7 @@ from provision.runner.actions import add_host, group_by
 from provision.runner.context import TaskContext
 from provision.runner.outcome import Result
 from provision.runner.variables.collected import VariableUpdate
-from provision.templating.plugins import without_marks
+from provision.templating.plugin_values import without_marks
 
 _ACTIONS_BY_LAYER = {"CACHEABLE_FACT": "setup", "INCLUDE_VARS": "include_vars"}
 """The actions whose variables have the precedence of a layer. For the others, it is set_fact."""

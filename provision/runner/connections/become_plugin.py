@@ -12,7 +12,8 @@ from typing import Any
 
 from provision.runner.connections.plugin import call_plugin, read_options
 from provision.templating import Scope
-from provision.templating.plugins import PLUGINS, Variables
+from provision.templating.plugin_values import Variables
+from provision.templating.plugins import PLUGINS
 from provision.transport.target import Become
 
 _lock = threading.Lock()

@@ -16,7 +16,8 @@ from typing import Any
 from provision.errors import ProvisionError, TaskFailed, Unreachable
 from provision.runner.keywords import variable_value
 from provision.templating import OMIT, Scope
-from provision.templating.plugins import PLUGINS, Variables, option_from_facts
+from provision.templating.plugin_values import Variables
+from provision.templating.plugins import PLUGINS, option_from_facts
 
 _CREATE_INPUT_FOLDER = "umask 077 && mktemp -d"
 

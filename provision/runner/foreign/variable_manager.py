@@ -16,7 +16,7 @@ from provision.located import VaultText, is_trusted
 from provision.runner.play.cursor import Step
 from provision.runner.play.keywords import play_scope
 from provision.runner.state import RunState
-from provision.templating.plugins import Variables, without_marks
+from provision.templating.plugin_values import Variables, without_marks
 
 _COMPUTED = ("groups", "hostvars")
 

@@ -16,7 +16,8 @@ from provision.installed_ansible import how_to_install
 from provision.inventory import Group, Host
 from provision.inventory.vault import Vault
 from provision.located import trust
-from provision.templating.plugins import PLUGINS, without_marks
+from provision.templating.plugin_values import without_marks
+from provision.templating.plugins import PLUGINS
 
 
 class VarsPlugins:

@@ -10,7 +10,7 @@ from provision.cli.app import run
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.up import role_arguments
 from provision.cluster.commands.up.notes import notes
-from provision.cluster.inventories.whole import add_other_hosts
+from provision.cluster.inventories.whole import add_other_hosts, follow_order
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import read_project_file
 from provision.errors import UsageError
@@ -218,3 +218,12 @@ def test_the_whole_inventory_keeps_its_nested_groups_and_the_nodes_that_it_lacks
     groups = {name: sorted(hosts) for name, hosts in own.groups_map().items()}
     assert (groups["outer"], groups["inner"]) == (["db", "web"], ["db"])
     assert groups["all"] == ["db", "node", "web"]
+
+
+@pytest.mark.parametrize(("keeps_roles", "managers"), [(False, "ab"), (True, "ba")])
+def test_created_machines_have_the_order_of_their_inventory(project, keeps_roles, managers):
+    own = load_inventory([project.write("own.ini", "[swarm_managers]\nb\na\n[other]\nx\nc")])
+    text = "[web]\nc\nreal\n[swarm_managers]\na\nb"
+    follow_order(own, [load_inventory([project.write("1.ini", text)])], keeps_roles=keeps_roles)
+    assert own.groups_map()["all"] == list("cabx")
+    assert own.groups_map()["swarm_managers"] == list(managers)
