@@ -76,6 +76,7 @@ MAY_CREATE_TEMPLATES = {
     "cluster/inventories/merged.py",  # a constant
     "cluster/inventories/rehearsal.py",  # a constant
     "cluster/inventories/secrets.py",  # a constant that cannot be decrypted
+    "rehearsal/choice/variables.py",  # expressions in the files of the project
     "runner/actions/template.py",
     "runner/foreign/variable_manager.py",  # passes the trust of the user's text to ansible-core
     "runner/variables/vars_prompt.py",
