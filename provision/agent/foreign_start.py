@@ -16,6 +16,7 @@ import dataclasses
 import gc
 import glob
 import importlib
+import inspect
 import io
 import json
 import os
@@ -25,13 +26,16 @@ import sys
 import tempfile
 import traceback
 from contextlib import suppress
-from typing import IO, Any, Dict, Iterator, List, NoReturn
+from typing import IO, Any, Dict, Iterable, Iterator, List, NoReturn
 
 SECRETS_PREFIX = "provision-secrets: "
 """Begins the line of stderr that lists the values of ``no_log`` parameters as JSON."""
 
 _BASIC = "ansible.module_utils.basic"
-_SYSTEM_FILES = ("/etc/ld.so.cache", "/etc/localtime", "/etc/nsswitch.conf", "/usr/lib/locale")
+_SYSTEM_FILES = (
+    "/etc/ld.so.cache", "/etc/localtime", "/etc/nsswitch.conf", "/etc/pki/tls/openssl.cnf",
+    "/etc/ssl/openssl.cnf", "/usr/lib/locale",
+)  # fmt: skip
 """What a process reads once, apart from Python's own folders."""
 _BUFFERED = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
 _PRELOADED = (
@@ -40,6 +44,13 @@ _PRELOADED = (
     "urllib", "uuid", "xml", "zipfile",
 )  # fmt: skip
 """Standard packages that stay imported once a module has needed them."""
+_LIBRARIES = (
+    "MySQLdb", "OpenSSL", "bcrypt", "boto3", "botocore", "bson", "cryptography", "dns", "docker",
+    "jinja2", "kubernetes", "ldap", "lxml", "packaging", "passlib", "psutil", "psycopg",
+    "psycopg2", "pymongo", "pymysql", "redis", "requests", "urllib3", "yaml",
+)  # fmt: skip
+"""Installed packages that stay imported, too. Others may read the node's state when they are
+imported, as ``apt`` reads its settings, and a later task must see the new state."""
 
 
 def main() -> None:
@@ -48,12 +59,14 @@ def main() -> None:
         os.dup2(null.fileno(), 0)
         os.dup2(null.fileno(), 1)
     installation = _installation()
+    libraries: Dict[str, int] = {}
     gc.disable()
     allow_older_ansible()
     _preload([_BASIC, "ansible.module_utils._internal._json._profiles._module_legacy_c2m"])
     _preload(["ansible.module_utils._internal._json._profiles._module_legacy_m2c"])
+    shorten_stack_walks()
     for line in requests:
-        if _installation() != installation:
+        if _installation() != installation or _times(libraries) != libraries:
             return  # A task has installed something, so the agent starts a new process.
         with _buffer() as stdout, _buffer() as stderr, _buffer() as imports:
             child = os.fork()
@@ -68,7 +81,10 @@ def main() -> None:
             status = os.waitpid(child, 0)[1]
             rc = os.WEXITSTATUS(status) if os.WIFEXITED(status) else -os.WTERMSIG(status)
             _send(replies, [rc, _read(stdout), _read(stderr)])
-            _preload(_read(imports).split())
+            names = _read(imports).split()
+            if names:
+                _preload(names)
+                libraries = _times(_library_files())
 
 
 def allow_older_ansible() -> None:
@@ -79,11 +95,51 @@ def allow_older_ansible() -> None:
     vars(dataclasses).setdefault("_is_type", None)
 
 
+def shorten_stack_walks() -> None:
+    """Keep ansible-core from reading the source of every frame to find who deprecates something."""
+    with suppress(ImportError):
+        stack: Any = importlib.import_module("ansible.module_utils._internal._stack")
+        if getattr(stack, "_inspect", None) is inspect:
+            stack._inspect = _InspectWithoutSources()
+
+
+class _InspectWithoutSources:
+    """The module ``inspect``, with a ``stack`` that looks up no source lines."""
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(inspect, name)
+
+    @staticmethod
+    def stack(context: int = 0) -> List[inspect.FrameInfo]:
+        frame: Any = sys._getframe(1)
+        if context:
+            return inspect.getouterframes(frame, context)
+        frames = []
+        while frame is not None:
+            file, function = frame.f_code.co_filename, frame.f_code.co_name
+            frames.append(inspect.FrameInfo(frame, file, frame.f_lineno, function, None, None))
+            frame = frame.f_back
+        return frames
+
+
+def _library_files() -> List[str]:
+    modules = [module for name, module in sys.modules.items() if _is_in(name, _LIBRARIES)]
+    return [vars(module).get("__file__") or "" for module in modules if inspect.ismodule(module)]
+
+
+def _is_in(name: str, packages: Iterable[str]) -> bool:
+    return name.partition(".")[0] in packages
+
+
 def _installation() -> Dict[str, int]:
     """Return the times of change of what decides the result of an import."""
     sites = [*getattr(site, "getsitepackages", list)(), site.USER_SITE or ""]
+    return _times((sys.executable, *sys.path[1:], *sites, *_startup_paths(sites), *_SYSTEM_FILES))
+
+
+def _times(paths: Iterable[str]) -> Dict[str, int]:
     times = {}
-    for path in (sys.executable, *sys.path[1:], *sites, *_startup_paths(sites), *_SYSTEM_FILES):
+    for path in paths:
         with suppress(OSError, ValueError):
             info = os.stat(path)
             times[path] = info.st_ctime_ns + info.st_ino
@@ -142,7 +198,7 @@ def _run_and_exit(request: Dict[str, Any], imports: IO[bytes]) -> NoReturn:
                 file.flush()
         gc.collect()
         names = list(sys.modules)[inherited:]
-        imports.write(" ".join(n for n in names if n.partition(".")[0] in _PRELOADED).encode())
+        imports.write(" ".join(n for n in names if _is_in(n, _PRELOADED + _LIBRARIES)).encode())
     finally:
         with suppress(Exception):
             secrets.report()
@@ -208,6 +264,8 @@ def _run(request: Dict[str, Any], secrets: _Secrets) -> int:
         basic: Any = importlib.import_module(_BASIC)
         basic._ANSIBLE_ARGS = json.dumps({"ANSIBLE_MODULE_ARGS": request["params"]}).encode("ascii")
         basic._ANSIBLE_PROFILE = "legacy"
+        # Without this, each deprecated import formats a traceback that nobody reads.
+        basic._PARSED_MODULE_ARGS = request["params"]
         secrets.watch(basic)
         runpy.run_module(request["name"], init_globals=names, run_name="__main__", alter_sys=True)
     except SystemExit as error:

@@ -12,6 +12,8 @@ import json
 import os
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
+from functools import cache
 from importlib import import_module
 from typing import Any
 
@@ -84,6 +86,13 @@ def _is_trusted(text: str) -> bool:
     return bool(is_trusted(text))
 
 
+def _compile_once() -> None:
+    """Keep ansible-core from compiling each expression of a plugin again for every host."""
+    with suppress(ImportError, AttributeError):
+        engine = import_module("ansible._internal._templating._engine").TemplateEngine
+        engine._compile_expression = cache(engine._compile_expression)
+
+
 def main(wanted: list[str], arguments: list[str]) -> None:
     report = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)  # Plugins and verbose output must not mix with the report.
@@ -101,6 +110,7 @@ def main(wanted: list[str], arguments: list[str]) -> None:
         return is_parsed
 
     manager.parse_source = parse_and_record
+    _compile_once()
     command = import_module("ansible.cli.inventory").InventoryCLI(["ansible-inventory", *arguments])
     try:
         cli.run(command)

@@ -1,25 +1,16 @@
-"""Spare ansible-core two slow steps when it loads plugins.
+"""Spare ansible-core slow steps when it loads and runs plugins.
 
-Both shortcuts replace private names. If a release lacks the name, ansible-core stays as it is.
+The shortcuts replace private names. If a release lacks the name, ansible-core stays as it is.
 tests/compat/test_shortcuts.py notices that.
 """
 
-import inspect
+import contextlib
 import marshal
-import sys
 from collections.abc import Callable
 from importlib import import_module
-from types import FrameType
 from typing import Any
 
 from provision.templating import disk_cache
-
-
-def shorten_stack_walks() -> None:
-    """Keep ansible-core from reading the source of every frame to find who deprecates something."""
-    stack = _private_module("ansible.module_utils._internal._stack")
-    if getattr(stack, "_inspect", None) is inspect:
-        stack._inspect = _InspectWithoutSources()
 
 
 def cache_metadata(version: str) -> None:
@@ -49,23 +40,13 @@ def cache_metadata(version: str) -> None:
     finder._meta_yml_to_dict = cached_parse
 
 
-class _InspectWithoutSources:
-    """The module ``inspect``, with a ``stack`` that looks up no source lines."""
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(inspect, name)
-
-    @staticmethod
-    def stack(context: int = 0) -> list[inspect.FrameInfo]:
-        frame: FrameType | None = sys._getframe(1)
-        if context:
-            return inspect.getouterframes(frame, context)
-        frames = []
-        while frame is not None:
-            file, function = frame.f_code.co_filename, frame.f_code.co_name
-            frames.append(inspect.FrameInfo(frame, file, frame.f_lineno, function, None, None))
-            frame = frame.f_back
-        return frames
+def evaluate_in_template(files: Any, function: Callable[[], Any]) -> Any:
+    """Return a function's result as that of an expression. Some lookups work only within one."""
+    templating: Any = import_module("ansible.template")
+    templar = templating.Templar(files, {"run": function})
+    with contextlib.suppress(AttributeError):
+        templar._engine._compile_expression = lambda *_: lambda variables: function()
+    return templar.evaluate_expression(templating.trust_as_template("run()"))
 
 
 def _private_module(name: str) -> Any:

@@ -5,6 +5,7 @@ never read, and some of it cannot be rendered, such as a variable that needs ano
 """
 
 import contextlib
+import functools
 from collections.abc import Callable, Iterator, Mapping
 from importlib import import_module
 from typing import Any
@@ -148,3 +149,20 @@ class Variables(Mapping[str, Any]):
             with contextlib.suppress(TemplateError):
                 rendered[key] = self[key]
         return rendered
+
+
+@functools.cache
+def accept_in_ansibles_templates(*other_types: type) -> None:
+    """Let ansible-core's templates read variables that provision renders on use.
+
+    Its templar takes only plain dicts, for which provision would have to render every variable.
+    """
+    jinja: Any = import_module("ansible._internal._templating._jinja_bits")
+    flatten = jinja._flatten_and_lazify_vars
+
+    def layers_of(mapping: Any) -> Any:
+        return [mapping] if isinstance(mapping, Variables) else flatten(mapping)
+
+    jinja._flatten_and_lazify_vars = layers_of
+    containers = import_module("ansible._internal._templating._lazy_containers")
+    containers.register_known_types(Variables, _OnDemand, *other_types)

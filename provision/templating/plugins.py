@@ -20,6 +20,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from provision.agent.foreign_start import shorten_stack_walks
 from provision.errors import TemplateError
 from provision.extras import install_command
 from provision.installed_ansible import how_to_install, installed_ansible
@@ -27,6 +28,7 @@ from provision.templating import ansible_shortcuts, older_plugins
 from provision.templating.lazy import finalize
 from provision.templating.plugin_values import (
     Variables,
+    accept_in_ansibles_templates,
     for_plugin,
     returned,
     with_trust,
@@ -210,7 +212,7 @@ def _ansible_loaders() -> Any:
     _add_import_path(ansible.site)
     try:
         loaders: Any = import_module("ansible.plugins.loader")
-        ansible_shortcuts.shorten_stack_walks()
+        shorten_stack_walks()
         ansible_shortcuts.cache_metadata(ansible.version)
         loaders.init_plugin_loader()
     except SyntaxError, ImportError:
@@ -340,7 +342,9 @@ def _run_lookup(
 ) -> list[Any]:
     files = import_module("ansible.parsing.dataloader").DataLoader()
     files.set_basedir(str(scope.search[0] if scope.search else Path.cwd()))
-    templating: Any = import_module("ansible.template")
+    variables = Variables(scope)
+    accept_in_ansibles_templates()
+    templar = import_module("ansible.template").Templar(files, variables)
     config: Any = import_module("ansible.constants").config
     markers = _Markers()
 
@@ -351,15 +355,11 @@ def _run_lookup(
         if fact := option_from_facts(names, scope):
             raise TemplateError(f"the host has sent a fact with the name of its option '{fact}'")
         arguments = without_marks(finalize(terms, markers.create))
-        values = plugin.run(
-            arguments, variables=Variables(scope), **without_marks(finalize(options))
-        )
+        values = plugin.run(arguments, variables=variables, **without_marks(finalize(options)))
         return markers.extract(values)
 
-    # Some lookups only work while ansible-core evaluates a template.
-    templar = templating.Templar(files, {"run": run})
     try:
-        results = templar.evaluate_expression(templating.trust_as_template("run()"))
+        results = ansible_shortcuts.evaluate_in_template(files, run)
     except Exception as error:  # noqa: BLE001 - foreign code may raise anything
         raise TemplateError(
             f"The lookup plugin '{name}' failed: {error.__cause__ or error}"

@@ -130,3 +130,24 @@ def test_a_large_result_arrives(play):
     play(
         [probe("result['x'] = 'x' * 73_000_000", register="r", failed_when="r.x | length != 73e6")]
     )
+
+
+def test_a_known_library_is_imported_once_until_a_task_edits_it(play, tmp_path):
+    for name in ("pymysql", "unknown"):
+        (tmp_path / "lib" / name).mkdir(parents=True)
+        (tmp_path / "lib" / name / "__init__.py").write_text("WORD = 'old'")
+    environment = {"PYTHONPATH": str(tmp_path / "lib"), "PYTHONDONTWRITEBYTECODE": "1"}
+    kept = "assert 'pymysql' in sys.modules and 'unknown' not in sys.modules"
+    play(
+        [
+            probe("import pymysql, unknown", environment=environment),
+            probe(kept, environment=environment),
+            {"shell": "echo \"WORD = 'new'\" > lib/pymysql/__init__.py"},
+            probe("import pymysql; assert pymysql.WORD == 'new'", environment=environment),
+        ]
+    )
+
+
+def test_a_deprecation_reads_no_source(play):
+    code = "import inspect; inspect.getframeinfo = None; module.deprecate('old', version='9.0')"
+    assert "old" in play([probe(code, register="a"), {"debug": {"var": "a.deprecations"}}])

@@ -41,3 +41,21 @@ def test_deprecations_read_no_source_and_metadata_is_parsed_once(play, tmp_path:
         assert result.returncode == 0, result.stdout + result.stderr
         seen = json.loads((tmp_path / "seen.json").read_text())
         assert seen == ["own.one.spy", expected, slow_steps]
+
+
+RENDERING = """
+from ansible.plugins.lookup import LookupBase
+from ansible.template import trust_as_template
+
+class LookupModule(LookupBase):
+    def run(self, terms, variables=None):
+        return [self._templar.template(trust_as_template("{{ hostvars.one.group_names[0] }}"))]
+"""
+
+
+def test_a_lookups_templar_has_the_variables(play, tmp_path: Path) -> None:
+    (tmp_path / "lookup_plugins").mkdir()
+    (tmp_path / "lookup_plugins/own.py").write_text(RENDERING)
+    result = play(tmp_path, """[assert: {that: "lookup('own') == 'ungrouped'"}]""", "-i", "one,")
+    assert result.returncode == 0, result.stdout
+    assert "WARNING" not in result.stdout + result.stderr

@@ -5,7 +5,6 @@ they are written, and only ``hostvars`` renders them.
 """
 
 import contextlib
-import functools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from importlib import import_module
 from typing import Any, NoReturn
@@ -16,7 +15,11 @@ from provision.located import VaultText, is_trusted
 from provision.runner.play.cursor import Step
 from provision.runner.play.keywords import play_scope
 from provision.runner.state import RunState
-from provision.templating.plugin_values import Variables, without_marks
+from provision.templating.plugin_values import (
+    Variables,
+    accept_in_ansibles_templates,
+    without_marks,
+)
 
 _COMPUTED = ("groups", "hostvars")
 
@@ -42,23 +45,6 @@ def as_written(value: Any, vault: Vault | None = None) -> Any:
         return trust(str(part))
 
     return convert(value)
-
-
-@functools.cache
-def _accept_rendered_variables() -> None:
-    """Let ansible-core's templates read variables that provision renders on use.
-
-    Its templar takes only plain dicts, for which provision would have to render every variable.
-    """
-    jinja: Any = import_module("ansible._internal._templating._jinja_bits")
-    flatten = jinja._flatten_and_lazify_vars
-
-    def layers_of(mapping: Any) -> Any:
-        return [mapping] if isinstance(mapping, Variables) else flatten(mapping)
-
-    jinja._flatten_and_lazify_vars = layers_of
-    containers = import_module("ansible._internal._templating._lazy_containers")
-    containers.register_known_types(HostVars, Variables)
 
 
 class _Partial:
@@ -144,7 +130,7 @@ class VariableManager(_Partial):
     """
 
     def __init__(self, run: RunState, loader: Any, step_of: Callable[[Any], Step | None]) -> None:
-        _accept_rendered_variables()
+        accept_in_ansibles_templates(HostVars)
         self._run = run
         self._loader = loader
         self._step_of = step_of
