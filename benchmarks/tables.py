@@ -21,6 +21,7 @@ TARGETS = {
     "public": "bench-public",
     "long": "bench-public",
     "library": "bench-public",
+    "parts": "bench-parts",
     "latency": "bench-latency",
     "hosts": "bench-hosts",
     "large-file": "bench-files",

@@ -161,6 +161,10 @@ class TaskFailed(ProvisionError):
     exit_code = 2
 
 
+class CannotRun(TaskFailed):
+    """A task cannot begin, so that ``failed_when`` and ``retries`` have no say."""
+
+
 class Unreachable(ProvisionError):
     """There is no session with a host, for example because it refused the login."""
 

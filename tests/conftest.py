@@ -97,7 +97,7 @@ def pytest_unconfigure() -> None:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--ansible",
-        choices=("verify", "newest", "record"),
+        choices=("verify", "record"),
         help="run the compatibility cases with ansible-playbook too: 'verify' compares its results "
-        "with the recorded ones, 'newest' does so with the newest release, 'record' replaces them",
+        "with the recorded ones, 'record' replaces them",
     )

@@ -20,6 +20,7 @@ VENV = HERE / ".venv-peers"
 PACKAGES = (
     "ansible-core>=2.19",  # the newest for this Python
     "debops>=3.3,<4",
+    "jmespath",
     "netaddr",
     "mitogen>=0.3.27",
     "pyinfra>=3,<4",

@@ -141,16 +141,16 @@ def _is_inside(folder: Path, name: str) -> bool:
 def find_role_file(role: Path, folder: str, name: str, at: Location) -> Path | None:
     """Return a role's file like ``find_in_role``, but raise an error if it is missing.
 
-    The file ``main`` is optional, and so is the whole folder.
+    The file ``main`` is optional.
 
     Raises:
-        PlaybookError: the folder exists, but does not contain the file.
+        MissingFile: another file does not exist.
     """
     path = find_in_role(role, folder, name)
-    if path is None and name != "main" and (role / folder).is_dir():
+    if path is None and name != "main":
         is_inside = _is_inside(role / folder, name)
         reason = "" if is_inside else ", as it is not inside the expected role path"
-        raise PlaybookError(
+        raise MissingFile(
             f"role '{role.name}' has no {folder} file '{name}'{reason}",
             at=at,
             hint=_location_hint([role / folder]),

@@ -124,7 +124,7 @@ def read_settings(data: LocatedDict, level: Level, state: LoadState, at: Locatio
         value = read_or_defer(key, data, level, state, at, errors)
         if value is None:
             if key == "ignore_errors" and data[key] is not None:
-                settings[key] = True  # Ansible also ignores the error in this keyword
+                settings[key] = False  # It must not hide its own error.
             continue
         if key == "when":
             state.check_conditions("when", value, place)

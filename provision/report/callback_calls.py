@@ -117,7 +117,7 @@ class Calls:
                 yield "v2_playbook_on_notify", self._objects.handler(handler), host
         if event.result.get("diff") and event.result.get("changed"):
             yield "v2_on_file_diff", task_result
-        ignored = (task.ignore_errors,) if event.status is Status.FAILED else ()
+        ignored = (event.ignored,) if event.status is Status.FAILED else ()
         yield f"v2_runner_on_{outcome}", task_result, *ignored
 
     def _play(self, name: str, hosts: Sequence[str]) -> Any:

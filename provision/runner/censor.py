@@ -5,6 +5,7 @@ from typing import Any
 
 from provision.runner.events import ALWAYS_SHOWN
 from provision.runner.masking import STATUS_KEYS, hide_values
+from provision.runner.outcome import PARSED
 from provision.runner.run_secrets import RunSecrets
 from provision.templating.reads import Reads
 
@@ -71,8 +72,7 @@ class Censor:
             # Leave out a file's content, which may hold secrets. Users can see it with --diff.
             args = {name: arg for name, arg in self.arguments.items() if name != "content"}
             result = {**result, "invocation": {"module_args": args}}
-        if not self.shows_diff:
-            result = _without_diff(result)
+        result = _without((PARSED,) if self.shows_diff else (PARSED, "diff"), result)
         shown = dict(self._hide(result))
         if self.always_shown and not result.get("skipped"):  # That was for an earlier item.
             shown[ALWAYS_SHOWN] = True
@@ -92,8 +92,8 @@ class Censor:
         return self._of_run.hide_for_task(hide_values(value, self.secrets), self.reads)
 
 
-def _without_diff(result: Mapping[str, Any]) -> dict[str, Any]:
-    shown = {key: value for key, value in result.items() if key != "diff"}
+def _without(keys: Sequence[str], result: Mapping[str, Any]) -> dict[str, Any]:
+    shown = {key: value for key, value in result.items() if key not in keys}
     if isinstance(items := shown.get("results"), list):
-        shown["results"] = [_without_diff(i) if isinstance(i, Mapping) else i for i in items]
+        shown["results"] = [_without(keys, i) if isinstance(i, Mapping) else i for i in items]
     return shown

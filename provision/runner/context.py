@@ -8,14 +8,14 @@ from typing import Any, NamedTuple
 
 from provision.agent.protocol import OPEN_FILES
 from provision.agent.spec import Spec
-from provision.errors import TaskFailed, Unreachable
+from provision.errors import CannotRun, TaskFailed, Unreachable
 from provision.playbook.model import Task
 from provision.playbook.settings import module_defaults_for
 from provision.runner.censor import Censor
 from provision.runner.connections.resolver import Connection
 from provision.runner.events import Traced
 from provision.runner.keywords import render_keyword
-from provision.runner.outcome import Outcome, Result, add_lines
+from provision.runner.outcome import PARSED, Outcome, Result, add_lines
 from provision.runner.play.state import PlayState
 from provision.runner.state import RunState
 from provision.templating import Scope
@@ -94,10 +94,15 @@ class TaskContext:
 
     @property
     def session(self) -> Session:
-        """The session to the host. Raises Unreachable, or TaskFailed if sudo or su refuses."""
+        """The session to the host. Raises Unreachable, or CannotRun if sudo or su refuses."""
         if self.opened is None:
             connection = self.connection
-            self.opened = self.run.sessions.get(connection.target, connection.become)
+            try:
+                self.opened = self.run.sessions.get(connection.target, connection.become)
+            except TaskFailed as error:
+                raise CannotRun(
+                    error.message, at=error.at, host=error.host, hint=error.hint
+                ) from error
             self.run.note_machine(connection.target, self.opened)
         return self.opened
 
@@ -206,7 +211,7 @@ class TaskContext:
     def result_of(self, reply: Reply) -> Result:
         """Return the result in a reply, and add the module's run time to the outcome."""
         self.outcome.on_node += reply.seconds
-        result = dict(reply.result)
+        result = {**reply.result, PARSED: True}
         add_lines(result)
         if reply.crash:
             result["exception"] = reply.crash

@@ -16,8 +16,17 @@ from provision.runner.variables.collected import VariableUpdate
 Result = dict[str, Any]
 """The dictionary that a module returns and a task registers, for example with ``changed``."""
 
+PARSED = "ansible_parsed"
+"""The key that marks the result of a module. Tasks register it, but the output lacks it."""
+
 NO_TRACEBACK = "(traceback unavailable)"
 """The ``exception`` of failures that have no traceback."""
+
+_FIRST_KEYS = (
+    "changed", "failed", "unreachable", "skipped", "warnings", "deprecations", "ansible_facts",
+    PARSED, "exception", "finished", "msg", "rc", "attempts", "diff",
+)  # fmt: skip
+"""Ansible's own keys of a result, which it leaves out if they are null."""
 
 
 @dataclass(eq=False, repr=False)
@@ -126,17 +135,19 @@ def failure(error: BaseException) -> Result:
     return result
 
 
-def with_exception(result: Result) -> Result:
-    """Return a result with the ``exception`` key that Ansible adds to every failure."""
-    if not result.get("failed"):
-        return result
-    items = result.get("results")
-    if isinstance(items, list):  # in a loop, only the items have it
-        return {
-            **result,
-            "results": [with_exception(item) if isinstance(item, dict) else item for item in items],
-        }
-    return {"exception": NO_TRACEBACK, **result}
+def as_registered(result: Result) -> Result:
+    """Return a result with Ansible's order of keys, and the ``exception`` of every failure."""
+    if isinstance(items := result.get("results"), list):  # in a loop, only the items have it
+        items = [as_registered(item) if _is_item(item) else item for item in items]
+        result = {**result, "results": items}
+    elif result.get("failed"):
+        result = {"exception": NO_TRACEBACK, **result}
+    first = {key: result[key] for key in _FIRST_KEYS if result.get(key) is not None}
+    return first | {key: value for key, value in result.items() if key not in _FIRST_KEYS}
+
+
+def _is_item(value: Any) -> bool:
+    return isinstance(value, dict) and "ansible_loop_var" in value
 
 
 def failure_at(error: Exception, at: Location) -> Result:
@@ -179,5 +190,6 @@ def skipped_in_check_mode(spec: Spec) -> Result:
         "changed": False,
         "skipped": True,
         "failed": False,
+        PARSED: True,
         "msg": f"{spec.name} cannot predict its changes, so it is skipped in check mode",
     }

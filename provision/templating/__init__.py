@@ -1,4 +1,4 @@
-"""Render values, conditions and files in the same way as ansible-core 2.19."""
+"""Render values, conditions and files in the same way as ansible-core."""
 
 from provision.templating.lookups import look_up
 from provision.templating.scope import Scope

@@ -1,4 +1,4 @@
-"""Create password hashes for /etc/shadow and htpasswd files: sha512, sha256, md5 and bcrypt."""
+"""Create password hashes for /etc/shadow and htpasswd files, as Ansible would on this machine."""
 
 import secrets
 from typing import NamedTuple
@@ -7,7 +7,8 @@ lazy import bcrypt
 lazy from passlib import hash as methods
 
 from provision.errors import TemplateError
-from provision.templating.once import once
+from provision.templating.once import once_each
+lazy from provision.templating import libxcrypt
 
 _ALPHABET = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _BCRYPT_ALPHABET = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
@@ -17,10 +18,12 @@ class _Kind(NamedTuple):
     """The limits of a hash method.
 
     Parameters:
+        ident: its name in a hash.
         salt: the maximum length of a salt.
         rounds: Ansible's default, so that the same salt gives the same hash.
     """
 
+    ident: str
     salt: int
     rounds: int
     fewest: int
@@ -28,10 +31,11 @@ class _Kind(NamedTuple):
 
 
 _KINDS = {
-    "sha512": _Kind(16, 656_000, 1000, 999_999_999),
-    "sha256": _Kind(16, 535_000, 1000, 999_999_999),
-    "md5": _Kind(8, 1000, 1000, 1000),
-    "bcrypt": _Kind(22, 12, 4, 31),
+    "sha512": _Kind("6", 16, 656_000, 1000, 999_999_999),
+    "sha256": _Kind("5", 16, 535_000, 1000, 999_999_999),
+    "md5": _Kind("1", 8, 0, 0, 1000),
+    "bcrypt": _Kind("2b", 22, 12, 4, 31),
+    "yescrypt": _Kind("y", 16, 5, 1, 11),
 }
 
 
@@ -46,7 +50,7 @@ def hash_password(
     """Return the hash of a password.
 
     Parameters:
-        kind: sha512, sha256, md5 or bcrypt.
+        kind: sha512, sha256, md5, bcrypt, or with libxcrypt also yescrypt.
         salt: characters of ``./0-9A-Za-z``: up to 16, for md5 up to 8, for bcrypt exactly 22;
             random if None.
         salt_size: the length of a random salt.
@@ -71,19 +75,27 @@ def hash_password(
         raise TemplateError(
             f"{rounds} rounds are not supported", hint=f"use {limits.fewest} to {limits.most}"
         )
-    return _hashed(str(password), kind, str(salt), count, ident)
-
-
-@once(256)
-def _hashed(password: str, kind: str, salt: str, count: int, ident: str | None) -> str:
-    """Return a hash. Hosts often share one, which takes about a second."""
-    if kind == "bcrypt":
-        return _bcrypt(password, salt, count, ident or "2b")
-    settings = {"salt": salt} if kind == "md5" else {"salt": salt, "rounds": count}
     try:
-        return str(getattr(methods, f"{kind}_crypt").using(**settings).hash(password))
+        return _hashed(
+            str(password), kind, str(salt), count, (kind == "bcrypt" and ident) or limits.ident
+        )
     except ValueError as error:
         raise TemplateError(f"cannot hash this password: {error}") from None
+
+
+@once_each(256)
+def _hashed(password: str, kind: str, salt: str, count: int, ident: str) -> str:
+    """Return a hash. Hosts often share one, which takes about half a second."""
+    if kind == "bcrypt" and len(salt) != 22:
+        raise TemplateError("bcrypt needs a salt of 22 characters")
+    if library := libxcrypt.library():
+        return libxcrypt.crypt(library, password.encode(), ident, count, salt.encode())
+    if kind == "yescrypt":
+        raise TemplateError("yescrypt needs libxcrypt on this machine")
+    if kind == "bcrypt":
+        return _bcrypt(password, salt, count, ident)
+    settings = {"salt": salt} if kind == "md5" else {"salt": salt, "rounds": count}
+    return str(getattr(methods, f"{kind}_crypt").using(**settings).hash(password))
 
 
 def salt_length(kind: str) -> int:
@@ -102,8 +114,6 @@ def _canonical(kind: str) -> str:
 
 
 def _bcrypt(password: str, salt: str, rounds: int, ident: str) -> str:
-    if len(salt) != 22:
-        raise TemplateError("bcrypt needs a salt of 22 characters")
     # The last character encodes only two bits.
     last = _BCRYPT_ALPHABET[_BCRYPT_ALPHABET.index(salt[-1]) & 0b110000]
     setting = f"${ident}${rounds:02}${salt[:-1]}{last}"

@@ -270,10 +270,29 @@ class NativeEnvironment(_ScopeEnvironment):
         )
 
 
+class NoText(str):
+    """The text of no value, or of one that is not text. Ansible adds no last newline to it."""
+
+    __slots__ = ()
+
+    def __str__(self) -> str:
+        return self
+
+
+_NOTHING = NoText()
+
+
 class TextEnvironment(_ScopeEnvironment):
-    """The environment for files: the result is text and keeps its last newline."""
+    """The environment for files: the result is text."""
 
     code_generator_class = _TextGenerator
+
+    @staticmethod
+    def concat(parts: Iterable[str]) -> str:
+        values = [part for part in parts if part is not _NOTHING]
+        if len(values) > 1:
+            return "".join(values)
+        return values[0] if values else _NOTHING
 
 
 def _require_defined(value: Any) -> Any:
@@ -284,7 +303,10 @@ def _require_defined(value: Any) -> Any:
 
 
 def _blank_if_unset(value: Any) -> Any:
-    return "" if value is None or value is OMIT else _in_text(value)
+    if value is None or value is OMIT:
+        return _NOTHING
+    value = _in_text(value)
+    return value if isinstance(value, str) else NoText(value)
 
 
 def _in_text(value: Any) -> Any:

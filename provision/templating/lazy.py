@@ -135,7 +135,7 @@ def _finalize(
     if type(value) is str:
         return value
     if isinstance(value, str):
-        return unsafe(value) if isinstance(value, LocatedStr) else str(value)
+        return unsafe(value) if isinstance(value, LocatedStr) else str.__str__(value)
     if value is None or isinstance(value, bool | int | float):
         return value
     if isinstance(value, Undefined):

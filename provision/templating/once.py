@@ -25,3 +25,21 @@ def once[**P, R](maxsize: int) -> Callable[[Callable[P, R]], Callable[P, R]]:
         return call
 
     return decorate
+
+
+def once_each[**P, R](maxsize: int) -> Callable[[Callable[P, R]], Callable[P, R]]:
+    """Like ``once``, but calls with other arguments do not wait. For work outside of Python."""
+
+    def decorate(function: Callable[P, R]) -> Callable[P, R]:
+        cached = lru_cache(maxsize)(function)
+        lock_of = once(maxsize)(lambda *args, **kwargs: threading.Lock())
+
+        @wraps(function)
+        def call(*args: P.args, **kwargs: P.kwargs) -> R:
+            with lock_of(*args, **kwargs):
+                return cached(*args, **kwargs)  # type: ignore[arg-type]
+
+        call.cache_clear = cached.cache_clear  # type: ignore[attr-defined]
+        return call
+
+    return decorate

@@ -1,6 +1,6 @@
 """Render values, conditions and files.
 
-The semantics are those of ansible-core 2.19: a value that is a single expression keeps its type,
+The semantics are those of ansible-core: a value that is a single expression keeps its type,
 ``None`` disappears within text, and conditions must be boolean.
 https://docs.ansible.com/ansible/latest/porting_guides/porting_guide_core_2.19.html
 """
@@ -23,6 +23,7 @@ from provision.templating.compiler import (
     is_expression,
 )
 from provision.templating.environment import (
+    NoText,
     native_environment,
     native_file_environment,
     text_environment,
@@ -197,8 +198,8 @@ class Templar:
 
         Parameters:
             expression: a boolean, an expression without braces, or a list of these that must all be
-                true. None and [] are true. An expression must give a boolean: like ansible-core
-                2.19, refuse strings, numbers, lists and empty text. Render an expression in braces
+                true. None and [] are true. An expression must give a boolean: like Ansible,
+                refuse strings, numbers, lists and empty text. Render an expression in braces
                 first. If the result is the unchanged text of a playbook or inventory variable,
                 evaluate that text as the expression.
             deprecations: also receives the deprecation warnings.
@@ -241,8 +242,8 @@ class Templar:
 
         ``trim_blocks`` is on and ``lstrip_blocks`` off. A first line like
         ``#jinja2: lstrip_blocks: True`` changes these options and is not part of the result. The
-        result ends with at least as many newlines as the text. Included templates lose their last
-        one.
+        result ends with at least as many newlines as the text, unless it is empty or one value that
+        is not text. Included templates lose their last one.
 
         Parameters:
             text: the whole, trusted content of a file on this machine.
@@ -269,8 +270,9 @@ class Templar:
         environment = environment_with(options)
         try:
             with rendering(scope, (Path(name).absolute().parent, *scope.search)):
-                value = finalize(compile_file(text, body, environment)(_isolated(scope, body)))
-                return _with_newlines(body, value) if isinstance(value, str) else value
+                value = compile_file(text, body, environment)(_isolated(scope, body))
+                is_text = isinstance(value, str) and not isinstance(value, NoText)
+                return _with_newlines(body, finalize(value)) if is_text else finalize(value)
         except Exception as error:  # noqa: BLE001 - filters and lookups may raise anything
             file, line = line_of(error, name)
             line = getattr(error, "lineno", None) or line

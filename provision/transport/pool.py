@@ -314,15 +314,7 @@ def _connect(target: Target, *, is_repeated: bool = False, may_keep: bool = Fals
             with contextlib.suppress(Unreachable):
                 return _connect(replace(target, client="paramiko"))
             raise error from None
-    try:
-        return SshConnection(target)
-    except Unreachable as error:
-        # The system's ssh has further ways to log in, such as certificates and security keys.
-        without_key = replace(target, private_key=None)
-        if target.private_key and openssh.is_used(without_key):
-            with contextlib.suppress(Unreachable):
-                return _connect(without_key, is_repeated=is_repeated, may_keep=may_keep)
-        raise error from None
+    return SshConnection(target)
 
 
 def _start_agent(

@@ -106,7 +106,7 @@ def _route(target: Target, through_ssh: bool) -> list[Hop]:
 def _jump(target: Target, text: str) -> Hop:
     # Jump hosts may need other keys and pinned hosts than the target.
     jump = openssh.jump_target(target, text)
-    hop = _hop(jump, _settings(jump))
+    hop = _hop(dataclasses.replace(jump, private_key=None), _settings(jump))
     keys = tuple(Path(name).expanduser() for name in target.key_files)
     hosts = tuple(Path(name).expanduser() for name in openssh.known_hosts_files(target))
     return dataclasses.replace(
@@ -131,13 +131,15 @@ def _hop(target: Target, settings: Settings) -> Hop:
     if target.known_hosts:
         known_hosts, checking = [Path(target.known_hosts).expanduser()], "yes"
     proxy = settings.given("proxycommand")
+    has_one_key = target.private_key is not None
     return Hop(
         address=settings["hostname"],
         port=int(settings["port"]),
         user=settings["user"],
         name=settings.get("hostkeyalias", settings["hostname"]),
-        key_files=tuple(own_keys or [key for key in keys if key.exists()]),
-        use_agent=not own_keys and settings.get("identitiesonly", "no").lower() != "yes",
+        key_files=() if has_one_key else tuple(own_keys or [key for key in keys if key.exists()]),
+        use_agent=not (own_keys or has_one_key)
+        and settings.get("identitiesonly", "no").lower() != "yes",
         known_hosts=tuple(known_hosts),
         check_key=target.host_key_checking and checking not in ("no", "off", "false"),
         password=target.password,

@@ -133,7 +133,7 @@ class Target:
             use Paramiko.
         ssh_arguments: the user's further options of ssh. The other fields take precedence.
         ssh_executable: the name or path of the system's ssh.
-        private_key: a key to offer before ``key_files``. Only Paramiko can use it.
+        private_key: the only key to offer to the host itself. Only Paramiko can use it.
     """
 
     name: str

@@ -27,10 +27,7 @@ REQUIREMENTS = (
     "passlib",
     "jmespath",
     "netaddr",
-    # The differential tests copy these to nodes, for the modules of Docker and Consul.
     "docker",
-    "jsondiff",
-    "py-consul",
 )
 NEWEST = HERE.with_name(".venv-ansible-newest")
 NEWEST_REQUIREMENTS = (
@@ -38,6 +35,10 @@ NEWEST_REQUIREMENTS = (
     "passlib",
     "jmespath",
     "netaddr",
+    # The differential tests copy these to nodes, for the modules of Docker and Consul.
+    "docker",
+    "jsondiff",
+    "py-consul",
     # Integration targets install this with pip, and their sandbox has no network.
     "pexpect==4.9.0",
     "pip",

@@ -42,7 +42,7 @@ ansible_python_interpreter=/usr/bin/python3
 """
 """The inventory of a case on a real node. All hosts are the same node."""
 
-_KEYS = ("run", "differs", "exit", "says", "server", "node", "ansible", "output", "since")
+_KEYS = ("run", "differs", "exit", "says", "server", "node", "ansible", "output")
 _RECORDED_KEYS = "|".join(key for key in _KEYS if key != "differs")
 _DESCRIPTION = re.compile(rf"^#(?! *(?:{_RECORDED_KEYS}):).*\n".encode(), re.MULTILINE)
 """The comment lines that can change without a new recording: the description and ``differs``."""
@@ -65,7 +65,6 @@ class Case:
     - ``output``: compare the printed output too, except what ``tool.py`` removes.
     - ``ansible``: provision finds the real Ansible and can run its modules.
     - ``server``: serve the scratch folder over HTTP. The playbook receives the ``port``.
-    - ``since``: the release of ansible-core that added the feature. The newest records the case.
     """
 
     path: Path
@@ -78,7 +77,6 @@ class Case:
     node: bool = False
     ansible: bool = False
     output: bool = False
-    since: str = ""
     files: tuple[Path, ...] = field(default=(), repr=False)
 
     @property
@@ -138,7 +136,6 @@ def read(path: Path) -> Case:
         node=bool(keys["node"]),
         ansible=bool(keys["ansible"]),
         output=bool(keys["output"]),
-        since="".join(keys["since"]),
         files=tuple(files),
     )
 

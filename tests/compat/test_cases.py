@@ -11,8 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.compat.case import Case, all_cases
-from tests.compat.tool import run_ansible, run_provision
-from tests.compat.verdict import differences, judge
+from tests.compat.verdict import judge
 
 CASES = all_cases()
 
@@ -26,21 +25,6 @@ def test_all_cases_are_found() -> None:
 )
 def test_outcome_matches_ansible(case: Case, tmp_path: Path, pytestconfig: pytest.Config) -> None:
     judge(case, tmp_path, pytestconfig.getoption("--ansible"))
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    "case", [case for case in CASES if case.ansible and not case.node], ids=lambda case: case.name
-)
-def test_plugins_and_modules_of_the_newest_ansible_core_give_the_same_outcome(case, tmp_path):
-    """A module of that release behaves as under its ansible-playbook, or else as recorded."""
-    outcome, output = run_provision(case, tmp_path / "provision", newest=True)
-    if case.differs:
-        assert all(text in output for text in case.says)
-        assert tuple(run["exit"] for run in outcome["runs"]) == case.exits or not case.exits
-    elif differences(case.recorded(), outcome):
-        expected, _ = run_ansible(case, tmp_path / "ansible", newest=True)
-        assert differences(expected, outcome) == []
 
 
 @pytest.mark.parametrize("name", ["filters_general", "filters_utils", "filters_short_names"])

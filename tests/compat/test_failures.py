@@ -59,11 +59,6 @@ FAILURES = {
     "missing_become_method": {"ping": None, "become": True, "become_method": "missing"},
     "missing_become_user": {"ping": None, "become": True, "become_user": "missing-user"},
 }
-ENDS_AT_ONCE = {
-    *("missing_source", "missing_script", "missing_archive", "invalid_variable_name"),
-    *("timeout", "missing_become_user"),
-}
-"""Ansible applies no conditions and retries to these. compatibility.md lists the difference."""
 HANDLINGS = {
     "nothing": {},
     "failed_when": {"failed_when": False},
@@ -123,8 +118,7 @@ def differences(folder, tasks, *options):
 @pytest.mark.parametrize("handling", HANDLINGS)
 def test_each_failure_is_handled_as_under_ansible(tmp_path, handling):
     tasks = {name: task | HANDLINGS[handling] for name, task in FAILURES.items()}
-    has_conditions = HANDLINGS[handling].keys() & {"failed_when", "retries"}
-    assert differences(tmp_path, tasks).keys() == (ENDS_AT_ONCE if has_conditions else set())
+    assert differences(tmp_path, tasks) == {}
 
 
 def test_failed_when_decides_about_an_unknown_argument_where_it_does_under_ansible(tmp_path):

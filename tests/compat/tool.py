@@ -37,11 +37,9 @@ Completed = subprocess.CompletedProcess[str]
 Tool = Callable[[list[str], Path, dict[str, str]], Completed]
 
 
-def run_ansible(
-    case: Case, scratch: Path, node: Node | None = None, *, newest: bool = False
-) -> tuple[dict[str, Any], str]:
+def run_ansible(case: Case, scratch: Path, node: Node | None = None) -> tuple[dict[str, Any], str]:
     """Run a case with ansible-playbook; return the outcome and the output."""
-    program = ansible_venv.program("ansible-playbook", newest=newest)
+    program = ansible_venv.program("ansible-playbook", newest=True)
     environment = {
         "ANSIBLE_PIPELINING": "1",
         "ANSIBLE_NOCOLOR": "1",
@@ -61,16 +59,11 @@ def run_provision(
     node: Node | None = None,
     *,
     as_ansible: bool = False,
-    newest: bool = False,
 ) -> tuple[dict[str, Any], str]:
     """Run a case with `provision play`; return the outcome and the output."""
     environment = {"PROVISION_AS_ANSIBLE": "1"} if as_ansible else {}
-    if newest:
-        command, variables = ansible_venv.provision_with(newest=True)
-        tool = partial(_start, [*command, "play"])
-        return _run(case, scratch, node, tool, environment | variables)
     if case.ansible:
-        programs = ansible_venv.program("ansible-playbook").parent
+        programs = ansible_venv.program("ansible-playbook", newest=True).parent
         environment["PATH"] = f"{os.environ['PATH']}:{programs}"
     return _run(case, scratch, node, _provision_play, environment)
 

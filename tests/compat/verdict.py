@@ -18,7 +18,7 @@ def judge(case: Case, scratch: Path, mode: str | None, node: Node | None = None)
 
     Parameters:
         scratch: an empty folder for this test.
-        mode: "verify", "newest" or "record" also runs ansible-playbook; None uses its recording.
+        mode: "verify" or "record" also runs ansible-playbook; None uses its recording.
         node: the node for a case with ``node``.
     """
     expected = _run_ansible(case, scratch / "ansible", mode, node) if mode else case.recorded()
@@ -34,9 +34,8 @@ def judge(case: Case, scratch: Path, mode: str | None, node: Node | None = None)
 
 
 def _run_ansible(case: Case, scratch: Path, mode: str, node: Node | None) -> dict[str, Any]:
-    newest = bool(case.since) or mode == "newest"
-    outcome, output = tool.run_ansible(case, scratch, node, newest=newest)
-    recording = {"by": ansible_venv.version(newest=newest), "case": case.checksum, **outcome}
+    outcome, output = tool.run_ansible(case, scratch, node)
+    recording = {"by": ansible_venv.version(newest=True), "case": case.checksum, **outcome}
     if mode == "record":
         if recording != case.recorded():
             case.recording.write_text(json.dumps(recording, indent=1, ensure_ascii=False) + "\n")

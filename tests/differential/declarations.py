@@ -29,7 +29,7 @@ class Deviation(NamedTuple):
 def reference_validation() -> Iterator[Callable[..., Any]]:
     """Provide a function that calls those of validation.py by name."""
     script = Path(__file__).with_name("validation.py")
-    command = [ansible_venv.program("python"), "-P", script]
+    command = [ansible_venv.program("python", newest=True), "-P", script]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with subprocess.Popen(command, text=True, **pipes) as server:
 

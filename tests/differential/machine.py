@@ -80,7 +80,7 @@ class Machine:
 @contextmanager
 def this_machine(folder: Path) -> Iterator[Machine]:
     """Provide this machine. Examples must name only paths in a folder of the test."""
-    command = [str(ansible_venv.program("python")), "-P", "-X", "utf8", str(SERVER)]
+    command = [str(ansible_venv.program("python", newest=True)), "-P", "-X", "utf8", str(SERVER)]
     command = ["env", "LC_ALL=C.UTF-8", "LANGUAGE=", *command]  # Tests read its messages.
     with _machine(Target("localhost", connection="local"), command, folder) as machine:
         yield machine
@@ -90,8 +90,9 @@ def this_machine(folder: Path) -> Iterator[Machine]:
 def node_machine(node: Any) -> Iterator[Machine]:
     """Provide a node of the integration tests, and copy the reference's modules to it."""
     ssh = ["ssh", "-F", str(node.ssh_config), node.name]
-    (packages,) = ansible_venv.program("python").parents[1].glob("lib/*/site-packages")
-    pack = ["tar", "-c", "-C", packages, *LIBRARIES, "-C", SERVER.parent, SERVER.name]
+    python = ansible_venv.program("python", newest=True)
+    (packages,) = python.parents[1].glob("lib/*/site-packages")
+    pack = ["tar", "-ch", "-C", packages, *LIBRARIES, "-C", SERVER.parent, SERVER.name]
     archive = subprocess.run(pack, stdout=subprocess.PIPE, check=True).stdout
     subprocess.run([*ssh, f"mkdir -p {ON_NODE} && tar -x -C {ON_NODE}"], input=archive, check=True)
     command = [*ssh, f"python3 -X utf8 {ON_NODE}/{SERVER.name}"]

@@ -45,7 +45,7 @@ class Tasks:
 @contextmanager
 def local_tasks(folder: Path) -> Iterator[Tasks]:
     """Provide both tools. Examples must name only paths in a folder of the test."""
-    command = [ansible_venv.program("python"), "-X", "utf8", SERVER]
+    command = [ansible_venv.program("python", newest=True), "-X", "utf8", SERVER]
     folders = dict.fromkeys(("ANSIBLE_HOME", "ANSIBLE_REMOTE_TMP"), str(folder / "ansible"))
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     umask = os.umask(0o022)

@@ -52,7 +52,27 @@ class Desired:
             self._forms["image"] = with_digest(engine, image, accepted_login_header(engine, image))
 
     def differences(self, spec: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
-        """Return the settings that differ: parameter -> (current, requested)."""
+        """Return the settings that an update changes: parameter -> (current, requested)."""
+        changes = self._requested_changes(spec)
+        return {**changes, **self.dropped(spec)} if changes else changes
+
+    def dropped(self, spec: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
+        """Return the settings that the task omits. One with an image describes a whole service."""
+        if not spec or "image" not in self._forms:
+            return {}
+        whole = self._applied(self._bare(spec))
+        omitted = (field for field in self._fields if field.param not in self._forms)
+        values = {field.param: (field.read(spec), field.read(whole)) for field in omitted}
+        return {name: (old, new) for name, (old, new) in values.items() if old and old != new}
+
+    def _bare(self, spec: Mapping[str, Any]) -> Dict[str, Any]:
+        """Return the parts of a Spec that no task drops."""
+        container = {"Image": spec["TaskTemplate"]["ContainerSpec"]["Image"]}
+        template = {"ContainerSpec": container, "ForceUpdate": _force_update_count(spec)}
+        labels = {"Labels": spec.get("Labels") or {}} if self._merge_labels else {}
+        return {"Name": spec["Name"], "Mode": spec["Mode"], "TaskTemplate": template, **labels}
+
+    def _requested_changes(self, spec: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
         changes = {}
         for field in self._fields:
             if field.param not in self._forms:
@@ -74,10 +94,14 @@ class Desired:
         return changes
 
     def spec(self, current: Mapping[str, Any]) -> Dict[str, Any]:
-        """Return a complete Spec. Settings without an argument come from the current one."""
+        """Return a complete Spec. It keeps as much as possible of the current one."""
+        drops = self._requested_changes(current) and self.dropped(current)
+        return self._applied(self._bare(current) if drops else current)
+
+    def _applied(self, current: Mapping[str, Any]) -> Dict[str, Any]:
         new_spec = copy.deepcopy(dict(current))
         new_spec.setdefault("Name", self._name)  # an existing service may be named by its ID
-        changed = self.differences(current)
+        changed = self._requested_changes(current)
         # A default can depend on whether its group exists: parallelism is 0 in an empty group.
         groups = {param.partition(".")[0] for param in changed}
         if self.mode.endswith("-job") and "mode" in changed:

@@ -60,9 +60,8 @@ def collect() -> Dict[str, Any]:
         "distribution_file_path": "/etc/os-release",
         "distribution_file_variety": family,
         "os_family": family,
+        "distribution_cpe_name": release.get("CPE_NAME") or None,
     }
-    if "CPE_NAME" in release:
-        facts["distribution_cpe_name"] = release["CPE_NAME"]
     if family == "RedHat":
         if os.path.exists("/etc/redhat-release"):
             facts["distribution_file_path"] = "/etc/redhat-release"

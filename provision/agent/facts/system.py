@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import os
 import pwd
+import socket
 import sys
+import threading
 import time
 from contextlib import suppress
 from typing import Any, Dict
 
 from provision.agent.facts import sources
 from provision.agent.facts.sources import Programs
+
+RESOLVER_SECONDS = 3.0
 
 
 def platform_facts() -> Dict[str, Any]:
@@ -44,14 +48,12 @@ def _userspace(machine: str, bits: str) -> str:
 
 
 def _fqdn(nodename: str) -> Dict[str, Any]:
-    """Return the FQDN and domain from /etc/hosts. DNS is not used, because a lookup may hang."""
-    name = nodename
-    if "." not in name:
-        for line in sources.read_lines("/etc/hosts"):
-            names = line.partition("#")[0].split()[1:]
-            if nodename in names:
-                name = next((n for n in names if "." in n), nodename)
-                break
+    """Return the FQDN and domain. If the resolver does not answer in time, use the node's name."""
+    names = [nodename]
+    thread = threading.Thread(target=lambda: names.append(socket.getfqdn(nodename)), daemon=True)
+    thread.start()
+    thread.join(RESOLVER_SECONDS)
+    name = names[-1]
     return {"fqdn": name, "domain": name.partition(".")[2]}
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from typing import Any, Dict, List, Match, Optional, Pattern
+from typing import Any, Dict, List, Optional, Pattern
 
 from provision.agent.filesystem import files, permissions, safe_path
 from provision.agent.spec import Param
@@ -26,42 +26,12 @@ RETURNS = (
 )
 
 
-class Expression:
-    """A regular expression from a parameter. As in Ansible, it matches bytes, not characters.
-
-    Raises:
-        ModuleFailed: the parameter is not a regular expression.
-    """
-
-    def __init__(self, task: ModuleTask, name: str) -> None:
-        self._pattern: Pattern[Any]
-        try:
-            try:
-                self._pattern = re.compile(to_bytes(task.args[name]))
-            except re.error:  # (?u) and \u00e9 exist only for characters
-                self._pattern = re.compile(task.args[name])
-        except re.error as error:
-            raise task.fail(f"{name} is not a regular expression: {error}") from None
-        self.is_multiline = bool(self._pattern.flags & re.MULTILINE)
-
-    def search(self, text: str) -> Optional[Match[Any]]:
-        return self._pattern.search(self._convert(text))
-
-    def expand(self, text: str, template: str) -> str:
-        """Return the template with the groups of the match in ``text``."""
-        match = self.search(text)
-        expanded = match.expand(self._convert(template)) if match else template
-        return expanded if isinstance(expanded, str) else to_text(expanded)
-
-    def line_number(self, text: str, at_end: bool) -> Optional[int]:
-        """Return the index of the line in which the first match begins or ends."""
-        match = self.search(text)
-        if not match:
-            return None
-        return int(match.string.count(self._convert("\n"), 0, match.span()[at_end]))
-
-    def _convert(self, text: str) -> Any:
-        return text if isinstance(self._pattern.pattern, str) else to_bytes(text)
+def expression(task: ModuleTask, name: str) -> Pattern[str]:
+    """Return the regular expression in a parameter. Raises ModuleFailed if it is none."""
+    try:
+        return re.compile(task.args[name])
+    except re.error as error:
+        raise task.fail(f"{name} is not a regular expression: {error}") from None
 
 
 def to_text(content: bytes) -> str:
@@ -103,6 +73,11 @@ def _encode(task: ModuleTask, text: str) -> bytes:
         return text.encode(encoding, "surrogateescape")
     except (LookupError, UnicodeError) as error:  # an empty file decodes with any name
         raise task.fail(f"cannot write the file as {encoding}: {error}") from None
+
+
+def with_newlines(text: str) -> str:
+    """Return text whose lines all end in a newline, as Python reads a text file."""
+    return re.sub(r"\r\n?", "\n", text)
 
 
 def lines_of(text: str) -> List[str]:

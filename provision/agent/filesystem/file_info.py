@@ -94,6 +94,8 @@ def properties(path: str, info: os.stat_result) -> Dict[str, Any]:
         "pw_name": user_name(info.st_uid),
         "gr_name": group_name(info.st_gid),
         "size": info.st_size,
+        "blocks": info.st_blocks,
+        "disk_usage_bytes": info.st_blocks * 512,
         "inode": info.st_ino,
         "dev": info.st_dev,
         "nlink": info.st_nlink,

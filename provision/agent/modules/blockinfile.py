@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Dict, List, Optional, Tuple
 
 from provision.agent.filesystem import editing
@@ -86,10 +87,11 @@ def _insertion(task: ModuleTask, lines: List[str]) -> int:
         return 0
     if is_after and args[name] in (None, "EOF"):
         return len(lines)
-    anchor = editing.Expression(task, name)
-    if anchor.is_multiline:
+    anchor = editing.expression(task, name)
+    if anchor.flags & re.MULTILINE:
         # With (?m), the pattern can span lines, and its first match counts.
-        index = anchor.line_number("".join(lines), at_end=is_after)
+        match = anchor.search("".join(lines))
+        index = match.string.count("\n", 0, match.span()[is_after]) if match else None
     else:
         index = max((i for i, line in enumerate(lines) if anchor.search(line)), default=None)
     return len(lines) if index is None else index + is_after

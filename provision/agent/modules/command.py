@@ -88,7 +88,7 @@ def run_command(
     result["stdout_lines"] = result["stdout"].splitlines()
     result["stderr_lines"] = result["stderr"].splitlines()
     if result["rc"] != 0:
-        raise ModuleFailed("non-zero return code", **result)
+        raise ModuleFailed("The command exited with a non-zero return code.", **result)
     result.setdefault("msg", "")
     return result
 

@@ -223,7 +223,7 @@ def put(
     result: Dict[str, Any] = {
         "changed": False,
         "dest": dest,
-        "path": dest,
+        **({"path": dest} if exists else {}),
         "src": source,
         "checksum": checksum,
     }

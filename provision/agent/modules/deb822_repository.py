@@ -66,7 +66,6 @@ _SOURCES_FOLDER = "/etc/apt/sources.list.d"
 _KEYRINGS = "/etc/apt/keyrings"
 _OTHER_PARAMS = ("name", "state", "signed_by", "install_python_debian", "mode")
 _FIELDS = [param.name for param in SPEC.params if param.name not in _OTHER_PARAMS]
-_FIELDS.sort(key=lambda name: name != "enabled")  # A file begins with this field.
 # apt capitalizes these fields differently.
 _NAMES = {"uris": "URIs", "pdiffs": "PDiffs", "inrelease_path": "InRelease-Path"}
 
@@ -112,21 +111,22 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 
 def _slug(name: str) -> str:
-    """Return the name of the files. Those that a release of Ansible has written keep theirs."""
-    own = "".join(c if c.isalnum() or c in "-." else "-" for c in name.lower())
+    """Return the name of the files. Those that an earlier release has written keep theirs."""
+    lower = "".join(c if c.isalnum() or c in "-." else "-" for c in name.lower())
     letters = re.findall(r"[a-z0-9-]", "-".join(re.split(r"[\s_]+", name.lower())))
     name_field = (b"x-repolib-name", name.encode().split())
-    for slug in (own, "".join(letters), name.replace(" ", "-")):
+    for slug in (lower, "".join(letters)):
         path = os.path.join(_SOURCES_FOLDER, slug + ".sources")
-        if "/" in slug or not os.path.isfile(path):
-            continue
-        if slug == own or name_field in _fields(files.read_bytes(path)):
+        if os.path.isfile(path) and (
+            slug == lower or name_field in _fields(files.read_bytes(path))
+        ):
             return slug
-    return own
+    slug = name.replace(" ", "-")
+    return slug if re.fullmatch(r"[\w.-]+", slug, re.ASCII) else lower  # apt ignores other names
 
 
 def _fields(content: bytes) -> List[Tuple[bytes, List[bytes]]]:
-    """Return the fields of a file without their order and layout, in which Ansible differs."""
+    """Return the fields of a file without their order and layout."""
     fields = [field.partition(b":") for field in re.split(rb"\n(?![ \t])", content.strip())]
     return sorted((name.lower(), value.split()) for name, _, value in fields)
 
@@ -144,7 +144,7 @@ def _remove(task: ModuleTask, dest: str, keys: List[str]) -> Dict[str, Any]:
 
 
 def _text(args: Dict[str, Any], signed_by: Optional[str]) -> str:
-    lines = [("X-Repolib-Name", args["name"])]
+    lines = {"name": ("X-Repolib-Name", args["name"])}
     for field in _FIELDS:
         value = args[field]
         if value is None:
@@ -156,10 +156,10 @@ def _text(args: Dict[str, Any], signed_by: Optional[str]) -> str:
             value = "yes" if value else "no"
         elif isinstance(value, list):
             value = " ".join(value)
-        lines.append((name, str(value)))
+        lines[field] = (name, str(value))
     if signed_by:
-        lines.append(("Signed-By", signed_by))
-    return "".join(f"{name}: {value}\n" for name, value in lines)
+        lines["signed_by"] = ("Signed-By", signed_by)
+    return "".join("{}: {}\n".format(*lines[field]) for field in sorted(lines))
 
 
 def _key(

@@ -66,7 +66,6 @@ SPEC = Spec(
         Param("download_only", "Download, but do not install.", type="bool", default=False),
         Param("download_dir", "The folder for download_only."),
         Param("cacheonly", "Use only cached metadata.", type="bool", default=False),
-        Param("install_repoquery", "Not used.", type="bool", default=True),
         Param("lock_timeout", "Not used: dnf waits for its lock.", type="int", default=30),
         Param("auto_install_module_deps", "Not used.", type="bool", default=True),
         Param(

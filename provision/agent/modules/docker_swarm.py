@@ -67,9 +67,15 @@ SPEC = Spec(
         Param("remote_addrs", "Managers to join, as host:port.", type="list", elements="str"),
         Param("join_token", "The join token for a worker or manager.", secret=True),
         Param(
+            "even_if_up",
+            "Not in community.docker. remove: remove the node even if it is not down.",
+            type="bool",
+            default=False,
+        ),
+        Param(
             "force",
             "present: create a new swarm even if the node is in one (force-new-cluster). absent: "
-            "leave even if the node is a manager. remove: remove the node even if it is not down.",
+            "leave even if the node is a manager. remove: remove a node that has never connected.",
             type="bool",
             default=False,
         ),
@@ -265,7 +271,7 @@ def _absent(task: ModuleTask, engine: Engine, member: Membership) -> Dict[str, A
     if member.manager and not task.args["force"]:
         raise ModuleFailed(
             f"node {member.name} is a manager of swarm {swarm_id}: demote it first (docker_node "
-            "role=worker, run on another manager), or use force=true, which erases its state"
+            "role=worker, run on another manager), or use even_if_up=true, which erases its state"
         )
     if not task.check:
         engine.post("/swarm/leave", query={"force": task.args["force"]})
@@ -284,10 +290,12 @@ def _absent(task: ModuleTask, engine: Engine, member: Membership) -> Dict[str, A
 
 def _remove(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     member = require_manager(engine)
-    node_id, force = task.args["node_id"], task.args["force"]
+    node_id = task.args["node_id"]
     node = find_node(engine, node_id)
     if node is None:
         return _result(task, member, [f"Node {node_id} is not in this swarm."], ({}, {}))
+    has_connected = bool((node.get("Description") or {}).get("Hostname"))
+    force = task.args["even_if_up"] or (task.args["force"] and not has_connected)
     if not force and node["Status"]["State"] != "down":
         raise ModuleFailed(
             f"node {node_id} ({node['ID']}) is {node['Status']['State']}, not down; let it leave "

@@ -97,7 +97,11 @@ def _change(
     if not task.check:
         _wait(task, engine, bool(changed))
     text = "Service rebuilt" if rebuild else "Service updated" if changed else "Service unchanged"
-    return _result(task, text, desired, spec, changed, rebuild)
+    result = _result(task, text, desired, spec, changed, rebuild)
+    dropped = desired.dropped(service["Spec"])
+    if changed and dropped:
+        result["warnings"] = ["the update removes what the task omits: " + ", ".join(dropped)]
+    return result
 
 
 def _rebuild(

@@ -53,7 +53,6 @@ SPEC = Spec(
             type="list",
             elements="str",
             default=[],
-            aliases=("gpg_whitelist",),
         ),
         Param("archive", "Also write the version to this zip, tar, tgz or tar.gz.", type="path"),
         Param("archive_prefix", "A prefix for names in the archive."),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any, Dict, List, Optional, Pattern, Tuple
 
 from provision.agent.filesystem import editing
 from provision.agent.spec import Param, Spec
@@ -22,7 +22,7 @@ SPEC = Spec(
         Param(
             "regexp",
             "A regular expression. With present, the last matching line is replaced. With absent, "
-            "all matching lines are removed. It sees each line as bytes, with its line end.",
+            "all matching lines are removed. It sees each line with its newline.",
             aliases=("regex",),
         ),
         Param("search_string", "Like regexp, but for literal text."),
@@ -50,14 +50,14 @@ SPEC = Spec(
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    regexp = None if args["regexp"] is None else editing.Expression(task, "regexp")
+    regexp = None if args["regexp"] is None else editing.expression(task, "regexp")
     result = _absent(task, regexp) if args["state"] == "absent" else _present(task, regexp)
     if args["regexp"] == "" or args["search_string"] == "":
         result["warnings"] = ["an empty regexp or search_string matches every line; use ^ instead"]
     return dict(result, backup=result.pop("backup_file", ""))
 
 
-def _absent(task: ModuleTask, regexp: Optional[editing.Expression]) -> Dict[str, Any]:
+def _absent(task: ModuleTask, regexp: Optional[Pattern[str]]) -> Dict[str, Any]:
     args = task.args
     has_pattern = regexp is not None or args["search_string"] is not None
     if not has_pattern and args["line"] is None:
@@ -67,30 +67,31 @@ def _absent(task: ModuleTask, regexp: Optional[editing.Expression]) -> Dict[str,
     before = editing.load(task, create=True)
     if before is None:
         return {"changed": False, "msg": "file not present", "found": 0}
-    lines = editing.lines_of(before)
+    lines = editing.lines_of(editing.with_newlines(before))
     remaining = [
         line
         for line in lines
         if not (_matches(task, regexp, line) if has_pattern else _same(task, line))
     ]
     removed = len(lines) - len(remaining)
-    result = editing.finish(task, before, "".join(remaining), f"{removed} line(s) removed")
+    after = "".join(remaining) if removed else before
+    result = editing.finish(task, before, after, f"{removed} line(s) removed")
     return dict(result, found=removed)
 
 
-def _present(task: ModuleTask, regexp: Optional[editing.Expression]) -> Dict[str, Any]:
+def _present(task: ModuleTask, regexp: Optional[Pattern[str]]) -> Dict[str, Any]:
     args = task.args
     if args["backrefs"] and regexp is None:
         raise task.fail("backrefs needs regexp")
     if args["line"] is None:
         raise task.fail("state=present needs line")
     before = editing.load(task, args["create"])
-    lines = editing.lines_of(before or "")
+    lines = editing.lines_of(editing.with_newlines(before or ""))
     msg = _place_line(task, lines, regexp)
     return editing.finish(task, before, "".join(lines) if msg else before, msg)
 
 
-def _matches(task: ModuleTask, regexp: Optional[editing.Expression], line: str) -> bool:
+def _matches(task: ModuleTask, regexp: Optional[Pattern[str]], line: str) -> bool:
     if regexp:
         return bool(regexp.search(line))
     return task.args["search_string"] is not None and task.args["search_string"] in line
@@ -101,7 +102,7 @@ def _same(task: ModuleTask, line: str) -> bool:
     return line.rstrip("\r\n") == (wanted if task.as_ansible else wanted.rstrip("\r\n"))
 
 
-def _place_line(task: ModuleTask, lines: List[str], regexp: Optional[editing.Expression]) -> str:
+def _place_line(task: ModuleTask, lines: List[str], regexp: Optional[Pattern[str]]) -> str:
     """Edit the lines, and return a description of the change ("" for none)."""
     args = task.args
     new_line = args["line"].rstrip("\n") + "\n"
@@ -121,15 +122,17 @@ def _place_line(task: ModuleTask, lines: List[str], regexp: Optional[editing.Exp
     if args["backrefs"] or (index < len(lines) and _same(task, lines[index])):
         return ""
     # Only the last line of a file can lack a newline.
-    if index == len(lines) and lines and not lines[-1].endswith(("\n", "\r")):
+    if index == len(lines) and lines and not lines[-1].endswith("\n"):
         lines[-1] += "\n"
     lines.insert(index, args["line"] + "\n" if task.as_ansible else new_line)
     return "line added"
 
 
-def _expand(task: ModuleTask, regexp: editing.Expression, old_line: str) -> str:
+def _expand(task: ModuleTask, regexp: Pattern[str], old_line: str) -> str:
+    match = regexp.search(old_line)
+    assert match is not None
     try:
-        line = regexp.expand(old_line, task.args["line"])
+        line: str = match.expand(task.args["line"])
     except (re.error, IndexError) as error:
         raise task.fail(
             f"cannot insert the groups of regexp into line: {error}",
@@ -156,7 +159,7 @@ def _insertion(task: ModuleTask, lines: List[str]) -> Tuple[int, int]:
         return 0, len(lines)
     if not args[name] or args["insertafter"] == "EOF":
         return len(lines), len(lines)
-    anchor = editing.Expression(task, name)
+    anchor = editing.expression(task, name)
     places = [i for i, line in enumerate(lines) if anchor.search(line) and not _same(task, line)]
     if not places:
         return len(lines), len(lines)

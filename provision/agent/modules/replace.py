@@ -34,7 +34,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     before = editing.load(task, create=False)
     if before is None:
         return {"changed": False, "msg": "", "rc": 0}
-    section = _section(task, before)
+    text = editing.with_newlines(before)
+    section = _section(task, text)
     if section is None:
         return {
             "changed": False,
@@ -43,10 +44,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         }
     start, stop = section
     try:
-        part, count = re.subn(args["regexp"], args["replace"], before[start:stop], flags=re.M)
+        part, count = re.subn(args["regexp"], args["replace"], text[start:stop], flags=re.M)
     except (re.error, IndexError) as error:
         raise task.fail(f"Unable to process replace due to error: {error}") from None
-    after = before[:start] + part + before[stop:]
+    after = before if part == text[start:stop] else text[:start] + part + text[stop:]
     return dict(editing.finish(task, before, after, f"{count} replacements made"), rc=0)
 
 

@@ -72,8 +72,6 @@ def _loaded_units(manager: Systemd) -> Dict[str, Dict[str, str]]:
             continue
         name, load, active, sub = words[:4]
         state = "running" if sub == "running" else "stopped"
-        if active == "failed":
-            state = "failed"
         status = load if load in _PROBLEMS else active
         services[name] = {"name": name, "state": state, "status": status, "source": "systemd"}
     return services

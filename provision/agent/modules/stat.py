@@ -52,8 +52,6 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     properties = {"exists": True, **file_info.properties(path, info)}
     properties.update(
         block_size=info.st_blksize,
-        blocks=info.st_blocks,
-        disk_usage_bytes=info.st_blocks * 512,
         device_type=info.st_rdev,
         readable=os.access(path, os.R_OK),
         writeable=os.access(path, os.W_OK),

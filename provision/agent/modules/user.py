@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import grp
 import os
 import re
 import time
@@ -15,6 +16,8 @@ from provision.agent.task import ModuleTask
 
 _DIGEST_LENGTHS = {"1": 22, "5": 43, "6": 86}
 """The lengths of the last part of a hash with MD5, SHA-256 and SHA-512, by its first part."""
+
+_NO_HOME = ("/nonexistent", "/var/empty")
 
 SPEC = Spec(
     name="user",
@@ -95,7 +98,7 @@ SPEC = Spec(
         ("name", "the user"),
         ("uid", "its number"),
         ("group", "the main group's number"),
-        ("groups", "the requested additional groups"),
+        ("groups", "its additional groups"),
         ("home", "the home directory"),
         ("shell", "its shell"),
         ("comment", "the description"),
@@ -337,7 +340,7 @@ def _set_aging(task: ModuleTask) -> bool:
 def _make_home(task: ModuleTask) -> bool:
     account = accounts.find(task.args["name"])
     home = task.args["home"] or (account.pw_dir if account else None)
-    if not home or not account or os.path.exists(home):
+    if not home or not account or home in _NO_HOME or os.path.exists(home):
         return False
     if task.check:
         return True
@@ -372,9 +375,12 @@ def _add_account_details(task: ModuleTask, result: Dict[str, Any]) -> Dict[str, 
             home=account.pw_dir,
             shell=account.pw_shell,
             comment=account.pw_gecos,
+            groups=",".join(
+                group.gr_name
+                for group in grp.getgrall()
+                if account.pw_name in group.gr_mem and group.gr_gid != account.pw_gid
+            ),
         )
-    if args["groups"] is not None:
-        result["groups"] = ",".join(_groups(args))
     if "create_home" not in result:
         result.update(append=args["append"], move_home=args["move_home"])
     if args["password"] is not None:

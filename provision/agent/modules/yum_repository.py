@@ -13,13 +13,12 @@ from provision.agent.spec import STATE, Param, Spec
 from provision.agent.task import ModuleTask
 
 _BOOLEAN_OPTIONS = (
-    "async countme enabled enablegroups gpgcheck keepalive module_hotfixes protect repo_gpgcheck "
-    "s3_enabled skip_if_unavailable ssl_check_cert_permissions"
+    "countme enabled enablegroups gpgcheck module_hotfixes repo_gpgcheck s3_enabled "
+    "skip_if_unavailable"
 )
 _STRING_OPTIONS = (
-    "bandwidth cost deltarpm_metadata_percentage deltarpm_percentage gpgcakey include "
-    "metadata_expire metalink mirrorlist mirrorlist_expire priority proxy proxy_username retries "
-    "throttle timeout ui_repoid_vars username"
+    "bandwidth cost deltarpm_percentage include metadata_expire metalink mirrorlist priority proxy "
+    "proxy_username retries throttle timeout username"
 )
 _OPTION_DOC = "See the option with this name in dnf.conf(5)."
 _OPTIONS = (
@@ -31,14 +30,7 @@ _OPTIONS = (
     Param("password", _OPTION_DOC, secret=True),
     Param("proxy_password", _OPTION_DOC, secret=True),
     Param("failovermethod", _OPTION_DOC, choices=("roundrobin", "priority")),
-    Param("http_caching", _OPTION_DOC, choices=("all", "packages", "none")),
     Param("ip_resolve", _OPTION_DOC, choices=("4", "6", "IPv4", "IPv6", "whatever")),
-    Param("keepcache", _OPTION_DOC, choices=("0", "1")),
-    Param(
-        "metadata_expire_filter",
-        _OPTION_DOC,
-        choices=("never", "read-only:past", "read-only:present", "read-only:future"),
-    ),
     Param("sslcacert", _OPTION_DOC, aliases=("ca_cert",)),
     Param("sslclientcert", _OPTION_DOC, aliases=("client_cert",)),
     Param("sslclientkey", _OPTION_DOC, aliases=("client_key",)),

@@ -39,7 +39,7 @@ def remove_member(operation: Operation, node: Node, *, is_reachable: bool) -> No
         args = {"state": "absent", "force": state == "locked", "cluster_id": swarm_id}
         hold.run_with_retries(operation, node, "docker_swarm", args)
     for entry in entries:
-        args = {"state": "remove", "node_id": entry.id, "force": not is_reachable}
+        args = {"state": "remove", "node_id": entry.id, "even_if_up": not is_reachable}
         hold.run_with_retries(operation, manager, "docker_swarm", args)
     if entries or state not in ("inactive", ""):
         operation.progress(f"{node.name}: left the swarm")

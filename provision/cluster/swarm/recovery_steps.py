@@ -260,7 +260,7 @@ def remove_members(
     """
     removed_members = [member for member in members(operation.view, manager) if is_removed(member)]
     for member in removed_members:
-        args = {"state": "remove", "node_id": member.id, "force": True}
+        args = {"state": "remove", "node_id": member.id, "even_if_up": True}
         operation.module(manager, "docker_swarm", args)
     if names := sorted(member.name or member.id for member in removed_members):
         operation.progress(f"removed from the swarm: {', '.join(names)}")

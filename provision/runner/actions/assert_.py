@@ -5,8 +5,7 @@ from typing import Any
 from provision.agent.spec import Param, Spec
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
-from provision.runner.variables.release import with_oldest_release
-from provision.templating import Scope, is_template
+from provision.templating import is_template
 from provision.templating.compiler import is_expression
 from provision.templating.names import plain_parts
 
@@ -20,22 +19,14 @@ def run(context: TaskContext) -> Result:
         "msg": "All assertions passed" if success_message is None else success_message,
     }
     deprecations: list[str] = []
-    conditions = _conditions(args["that"], context)
-
-    def first_false(scope: Scope) -> list[Any]:
-        for condition in conditions:
-            expression = "" if condition is None else condition  # Only keywords may be left empty.
-            if not context.run.templar.condition(
-                expression, scope, at=context.task.at, deprecations=deprecations
-            ):
-                return [condition]
-        return []
-
-    failing = first_false(context.scope)
-    oldest = with_oldest_release(failing, context.scope)
-    if failing and (oldest is None or first_false(oldest)):
-        message = "Assertion failed" if args["fail_msg"] is None else args["fail_msg"]
-        result.update(failed=True, assertion=failing[0], evaluated_to=False, msg=message)
+    for condition in _conditions(args["that"], context):
+        expression = "" if condition is None else condition  # Only keywords may be left empty.
+        if not context.run.templar.condition(
+            expression, context.scope, at=context.task.at, deprecations=deprecations
+        ):
+            message = "Assertion failed" if args["fail_msg"] is None else args["fail_msg"]
+            result.update(failed=True, assertion=condition, evaluated_to=False, msg=message)
+            break
     if deprecations:
         result["deprecations"] = [{"msg": text} for text in dict.fromkeys(deprecations)]
     return result

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from provision.agent.modules.copy import SPEC
-from provision.errors import TaskFailed
+from provision.errors import CannotRun, TaskFailed
 from provision.runner.context import Action, TaskContext
 from provision.runner.files.contents import MAX_INLINE_SIZE, MIN_SHARED_SIZE, Content
 from provision.runner.files.folders import Part, Tree
@@ -36,7 +36,9 @@ def run(context: TaskContext) -> Result:
     if not args["src"]:
         raise TaskFailed("copy needs src or content", at=context.task.at)
     name = str(args["src"])
-    path = find(context.search(), "files", name, at=context.task.at, directory=None)
+    path = find(
+        context.search(), "files", name, at=context.task.at, directory=None, error=CannotRun
+    )
     if path.is_dir():
         return _copy_folder(context, path, only_content=name.rpartition("/")[2] in ("", "."))
     return send(context, _content(context, path), path)

@@ -16,6 +16,7 @@ def run(context: TaskContext) -> Result:
             "changed": False,
             "skipped": True,
             "failed": False,
+            "msg": "Verbosity threshold not met.",
             "skipped_reason": "Verbosity threshold not met.",
         }
     context.censor.always_shown = True

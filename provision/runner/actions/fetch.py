@@ -28,6 +28,7 @@ def run(context: TaskContext) -> Result:
     if args["validate_checksum"] and slurp_result.get("checksum") not in (None, digest):
         raise TaskFailed("the received content has the wrong checksum", host=context.host)
     result: Result = {
+        "file": src,
         "dest": str(dest),
         "checksum": digest,
         "md5sum": hashlib.md5(content, usedforsecurity=False).hexdigest(),
@@ -37,8 +38,6 @@ def run(context: TaskContext) -> Result:
     }
     if result["changed"]:
         _write(dest, content, context.run.options.rehearsal)
-    else:
-        result["file"] = src
     return result
 
 

@@ -43,7 +43,7 @@ def run(context: TaskContext) -> Result:
             keys.append(dependency.key)
             nodes += dependency.nodes
     context.outcome.included.append(IncludedTasks(nodes, context.inherited(), name))
-    return {"changed": False, "include_role": name, "include_args": dict(context.given_args)}
+    return {"changed": False}
 
 
 def _load_or_fail(context: TaskContext, name: str, files: dict[str, Any]) -> LoadedRole:

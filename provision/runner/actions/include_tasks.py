@@ -41,7 +41,7 @@ def run(context: TaskContext) -> Result:
             play.add_roles(tasks.roles, tasks.handlers)
     included = IncludedTasks(tasks, context.inherited(), str(path.absolute()))
     context.outcome.included.append(included)
-    return {"changed": False, "include": name, "include_args": {}}
+    return {"changed": False}
 
 
 def refuse_endless_include(context: TaskContext) -> None:

@@ -9,7 +9,7 @@ from provision.runner.outcome import Result, add_lines
 
 def run(context: TaskContext) -> Result:
     if context.check:
-        return {"changed": False, "skipped": True, "failed": False}
+        return {"changed": False, "skipped": True, "msg": "raw is skipped in check mode"}
     command = context.args["free_form"]
     if context.args["executable"]:
         command = f"{shlex.quote(context.args['executable'])} -c {shlex.quote(command)}"

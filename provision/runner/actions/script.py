@@ -5,7 +5,7 @@ import shlex
 from typing import Any
 
 from provision.agent.spec import Param, Spec
-from provision.errors import TaskFailed
+from provision.errors import CannotRun, TaskFailed
 from provision.runner.actions.copy import send
 from provision.runner.context import Action, TaskContext
 from provision.runner.files.contents import Content
@@ -19,7 +19,7 @@ def run(context: TaskContext) -> Result:
     if not line:
         raise TaskFailed("one of the following is required: _raw_params, cmd", at=context.task.at)
     name, arguments = _split(str(line).strip())
-    path = find(context.search(), "files", name, at=context.task.at)
+    path = find(context.search(), "files", name, at=context.task.at, error=CannotRun)
     content = read(path, context.run.options.vault, args["decrypt"], context.task.at)
     for option, skip_if_exists in (("creates", True), ("removes", False)):
         if args[option] and context.exists(args[option]) is skip_if_exists:

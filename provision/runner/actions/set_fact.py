@@ -3,7 +3,7 @@
 from typing import Any
 
 from provision.agent.spec import Param, Spec
-from provision.errors import TaskFailed
+from provision.errors import CannotRun, TaskFailed
 from provision.playbook.values import is_variable_name
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
@@ -28,7 +28,7 @@ def _name(name: Any, context: TaskContext) -> Any:
         name = context.run.templar.render(name, context.scope)
     if not is_variable_name(name):
         kind = "" if isinstance(name, str) else f" of type '{type(name).__name__}'"
-        raise TaskFailed(
+        raise CannotRun(
             f"Invalid variable name '{name}'{kind}",
             at=context.task.at,
             hint="use letters, digits and underscores, and do not start with a digit",

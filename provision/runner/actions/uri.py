@@ -11,6 +11,8 @@ from provision.runner.outcome import Result
 
 def run(context: TaskContext) -> Result:
     args = context.args
+    if context.check:
+        return {"changed": False, "skipped": True, "msg": "uri is skipped in check mode"}
     body_is_file = args["src"] is not None
     if args["remote_src"] or not (body_is_file or args["body_format"] == "form-multipart"):
         return context.call("uri", args)

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from provision.errors import TemplateError
+from provision.errors import InventoryError, TemplateError
 from provision.inventory.inventory import Inventory
 from provision.playbook.model import Settings
 from provision.runner.connections import resolver
@@ -43,7 +43,6 @@ class Connections:
         self._options = options
         self._is_implicit = is_implicit
         self._warn = warn
-        self._reported: set[str] = set()
         self._cache: dict[str, tuple[tuple[tuple[Any, ...], Mapping[str, Any]], Connection]] = {}
 
     def get(
@@ -96,9 +95,7 @@ class Connections:
         if has_plugin:  # a plugin also reads other variables
             return connection
         if connection.target.connection == "ssh" and self.confined_to is None:
-            self._warn_of_unused_key(connection.target, written, variables)
-        if connection.target.ssh_arguments and not openssh.is_used(connection.target):
-            self._warn_of_unused_options(variables)
+            self._refuse_unused_settings(connection.target, variables)
         if not is_template(keywords) and not is_template(written):
             self._cache[host] = (key, connection)
         return connection
@@ -120,22 +117,19 @@ class Connections:
             unset["ansible_become"] = None  # Tasks that do not ask for it need no password.
         return ChainMap(unset, variables) if unset else variables  # type: ignore[arg-type]
 
-    def _warn_of_unused_key(
-        self, target: Target, written: Mapping[str, Any], variables: Scope
-    ) -> None:
+    def _refuse_unused_settings(self, target: Target, variables: Scope) -> None:
+        """Raise InventoryError if the SSH client cannot log in as the variables say."""
         if target.private_key and target.client == "openssh":
-            self._warn("ansible_private_key has no effect with provision_ssh_client=openssh")
-        for name in sorted(resolver.KEY_SECRETS & written.keys()):
-            try:
-                variables[name]
-            except TemplateError:  # Its message could quote the key.
-                self._warn(f"continuing without {name}, which is undefined or cannot be decrypted")
-
-    def _warn_of_unused_options(self, variables: Scope) -> None:
-        unused_options = {*resolver.ssh_options(variables, self._options).unused} - self._reported
-        if unused_options:
-            self._reported |= unused_options
-            self._warn(f"these SSH options have no effect: {', '.join(sorted(unused_options))}")
+            raise InventoryError(
+                "ansible_private_key needs Paramiko", hint="remove provision_ssh_client=openssh"
+            )
+        if not target.ssh_arguments or openssh.is_used(target):
+            return
+        if unused := resolver.ssh_options(variables, self._options).unused:
+            raise InventoryError(
+                f"this login uses Paramiko, which lacks these SSH options: {', '.join(unused)}",
+                hint="remove them, or log in with the system's ssh and a key file",
+            )
 
 
 def _find_plugin(*arguments: Any) -> CommandRunner | None:

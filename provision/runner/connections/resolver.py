@@ -245,15 +245,22 @@ def _ssh(
 
 
 def _private_key(variable: Callable[[str], Any]) -> PrivateKey | None:
-    """Return the key that a variable contains. Without it, another login may still work."""
+    """Return the key that a variable contains. Raises InventoryError if it is none."""
     try:
-        text = str(variable("key_text"))
-        if "PRIVATE KEY-----" not in text:  # Some inventories use this name for a path.
-            return None
-        passphrase = variable("passphrase")
-    except TemplateError:
+        text, passphrase = variable("key_text"), variable("passphrase")
+    except TemplateError as error:  # Its message could quote the key.
+        raise InventoryError(
+            "ansible_private_key or its passphrase is undefined, or cannot be decrypted",
+            at=error.at,
+        ) from None
+    if not text:
         return None
-    return PrivateKey(text, None if passphrase is None else str(passphrase))
+    if "PRIVATE KEY-----" not in str(text):
+        raise InventoryError(
+            "ansible_private_key does not contain a private key",
+            hint="for the path of a key, use ansible_private_key_file",
+        )
+    return PrivateKey(str(text), None if passphrase is None else str(passphrase))
 
 
 def _become(

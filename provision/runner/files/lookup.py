@@ -18,6 +18,7 @@ def find(
     *,
     at: Location | None = None,
     directory: bool | None = False,
+    error: type[TaskFailed] = TaskFailed,
 ) -> Path:
     """Return the path of a task's file.
 
@@ -25,6 +26,7 @@ def find(
         search: The folders of the role, the task file and the playbook.
         kind: The subfolder to search first in each of them: ``files``, ``templates`` or ``vars``.
         directory: Whether the path must be a folder. None accepts both.
+        error: The kind of the error.
 
     Raises:
         TaskFailed: There is no such file. The hint names a similar one, or the searched folders.
@@ -43,7 +45,7 @@ def find(
             return candidate
     folders = list(dict.fromkeys(candidate.parent for candidate in candidates))
     file_names = [entry.name for folder in folders if folder.is_dir() for entry in folder.iterdir()]
-    raise TaskFailed(
+    raise error(
         f"Could not find or access '{name}'",
         at=at,
         hint=did_you_mean(path.name, file_names) or f"looked in: {', '.join(map(str, folders))}",

@@ -12,7 +12,7 @@ from provision.installed_ansible import NEWEST_FOLLOWED, installed_ansible
 from provision.playbook.foreign import ForeignSpec
 from provision.runner.context import TaskContext
 from provision.runner.foreign.program import Executable, program_of
-from provision.runner.outcome import Result, add_lines
+from provision.runner.outcome import PARSED, Result, add_lines
 from provision.runner.private_values import spellings
 
 _TYPE = "__ansible_type"
@@ -139,6 +139,7 @@ def result_of(name: str, report: Mapping[str, Any]) -> Result:
         for key, value in raw_result.items()
         if key != "invocation" and not str(key).startswith("_ansible_")
     }
+    result[PARSED] = True
     if "msg" not in result and isinstance(error := result.get("exception"), str) and error:
         result["msg"] = f"Task failed: Module failed: {error.strip().splitlines()[-1]}"
     if trailing_text:
@@ -171,6 +172,7 @@ def _failure_without_result(name: str, report: Mapping[str, Any]) -> Result:
     result: Result = {
         "changed": False,
         "failed": True,
+        PARSED: False,
         "msg": f"{name} ended with status {report['rc']} and without a result: {last_line}",
         "rc": report["rc"],
         "module_stdout": report["module_stdout"],

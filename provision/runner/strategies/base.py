@@ -11,7 +11,7 @@ from provision.runner.actions import meta
 from provision.runner.events import HostFinished, Included, MetaFinished, Status, Tally, TaskStarted
 from provision.runner.keywords import render_bool
 from provision.runner.masking import HIDDEN, hide_values
-from provision.runner.outcome import Outcome, failure, with_exception
+from provision.runner.outcome import Outcome, as_registered, failure
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
 from provision.templating import OMIT, is_template, unsafe
@@ -62,7 +62,7 @@ class Strategy(ABC):
         assigned = self.run.collected(host).assigned
         assigned.update(outcome.projected)
         if task.register:
-            assigned[task.register] = unsafe(with_exception(outcome.result))
+            assigned[task.register] = unsafe(as_registered(outcome.result))
 
     def _check_notifications(self, outcome: Outcome) -> None:
         """Fail a task that notifies an unknown handler, or only warn if the options say so."""
@@ -160,7 +160,7 @@ class Strategy(ABC):
                 "args": unsafe(task.args),
                 "role": task.role.name if task.role else None,
             }
-            assigned["ansible_failed_result"] = unsafe(with_exception(outcome.result))
+            assigned["ansible_failed_result"] = unsafe(as_registered(outcome.result))
         cursor.fail()
         self.remove_if_failed(host)
 

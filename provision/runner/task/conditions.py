@@ -7,7 +7,6 @@ from provision.errors import ProvisionError
 from provision.playbook.model import Task
 from provision.runner.outcome import NO_TRACEBACK, Result
 from provision.runner.task.registration import TASK_OBJECT
-from provision.runner.variables.release import with_oldest_release
 from provision.templating import Scope, Templar
 
 
@@ -16,33 +15,48 @@ def first_false(task: Task, scope: Scope, templar: Templar) -> Any:
     for condition in task.settings.when:
         if not templar.condition(condition, scope, at=task.at):
             return condition
-    oldest = with_oldest_release(task.settings.when, scope) if task.action == "fail" else None
-    if oldest is not None:
-        for condition in task.settings.when:
-            if not templar.condition(condition, oldest, at=task.at):
-                return condition
     return None
 
 
 def apply_result_conditions(task: Task, result: Result, scope: Scope, templar: Templar) -> None:
     """Apply ``changed_when`` and ``failed_when`` to a result."""
-    if not task.changed_when and not task.failed_when:
-        return
-    key = "changed_when_result"
+    if task.changed_when:
+        if not _record("changed_when", task.changed_when, task, result, scope, templar):
+            return
+        result["changed"] = result["changed_when_result"]
+    if task.failed_when and _record("failed_when", task.failed_when, task, result, scope, templar):
+        _set_exception_aside("failed_when", result)
+        result["failed"] = result["failed_when_result"]
+
+
+def apply_break_when(task: Task, result: Result, scope: Scope, templar: Templar) -> None:
+    """Set an item's ``break_when_result``, which ends the loop if it is true or an error."""
+    if task.loop is not None and task.loop.break_when:
+        _record("break_when", task.loop.break_when, task, result, scope, templar)
+
+
+def _record(
+    keyword: str,
+    conditions: Iterable[Any],
+    task: Task,
+    result: Result,
+    scope: Scope,
+    templar: Templar,
+) -> bool:
+    """Add a keyword's verdict to a result. After an error, fail the result and return False."""
     try:
-        if task.changed_when:
-            result["changed"] = _all_true(task, task.changed_when, result, scope, templar)
-        key = "failed_when_result"
-        if task.failed_when:
-            failed = _all_true(task, task.failed_when, result, scope, templar)
-            if result.get("failed") and not failed:
-                exception = result.pop("exception", NO_TRACEBACK)
-                result["failed_when_suppressed_exception"] = exception
-            result["failed"] = result["failed_when_result"] = failed
+        result[f"{keyword}_result"] = _all_true(task, conditions, result, scope, templar)
     except ProvisionError as error:
-        result["failed"] = True
-        result[key] = str(error)
+        _set_exception_aside(keyword, result)
+        result.update({"failed": True, f"{keyword}_result": str(error)})
         result["msg"] = result.get("msg") or str(error)
+        return False
+    return True
+
+
+def _set_exception_aside(keyword: str, result: Result) -> None:
+    if result.get("failed"):
+        result[f"{keyword}_suppressed_exception"] = result.pop("exception", NO_TRACEBACK)
 
 
 def needs_no_retry(task: Task, result: Result, scope: Scope, templar: Templar) -> bool:
@@ -50,12 +64,6 @@ def needs_no_retry(task: Task, result: Result, scope: Scope, templar: Templar) -
     if not task.until:
         return not result.get("failed")
     return _all_true(task, task.until, result, scope, templar)
-
-
-def ends_loop(task: Task, result: Result, scope: Scope, templar: Templar) -> bool:
-    """Return whether ``break_when`` ends the loop after this item. Raises TemplateError."""
-    break_when = task.loop.break_when if task.loop is not None else ()
-    return bool(break_when) and _all_true(task, break_when, result, scope, templar)
 
 
 def _all_true(

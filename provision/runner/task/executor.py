@@ -7,6 +7,7 @@ from typing import Any
 
 from provision.agent.task import UNSUPPORTED
 from provision.errors import (
+    CannotRun,
     MissingFile,
     PlaybookError,
     ProvisionError,
@@ -92,6 +93,7 @@ class TaskExecutor:
         except Exception as error:  # noqa: BLE001  errors become the task's result
             result = self._skip_in_check_mode(self._error_result(error), self.scope)
             self._record_effects(result, self.scope)
+        result.setdefault("failed", False)
         if self.task.projections:
             self._project(result)
         if self._run.options.check:
@@ -175,6 +177,7 @@ class TaskExecutor:
             return {
                 "changed": False,
                 "skipped": True,
+                "skip_reason": "No items in the list",
                 "skipped_reason": "No items in the list",
                 "results": [],
             }
@@ -187,8 +190,7 @@ class TaskExecutor:
             scope = self.scope.child({**item.variables, **registration.for_next_item()})
             result = self._run_item(item, scope)
             item_results.append(result)
-            scope = registration.scope_after(result, scope)
-            if conditions.ends_loop(task, result, scope, self._templar):
+            if task.loop.break_when and result["break_when_result"]:
                 break
         return combine(item_results)
 
@@ -200,8 +202,10 @@ class TaskExecutor:
         outcome = self.outcome
         included_before = len(outcome.included)
         result = self._run_turn(scope, item.variables)
-        result.update(item.variables)
-        label = self._label(item, scope, result)
+        result.update({name: value for name, value in item.variables.items() if value is not None})
+        with_result = self._registration.scope_after(result, scope)
+        conditions.apply_break_when(self.task, result, with_result, self._templar)
+        label = self._label(item, with_result, result)
         for included in outcome.included[included_before:]:
             included.label = label
         self._record_effects(result, scope)
@@ -222,7 +226,7 @@ class TaskExecutor:
         """Return the label of an item. An error in it is only a warning, as the item has run."""
         try:
             with recording(self._censor.reads):
-                label = item.label(self._templar, self._registration.scope_after(result, scope))
+                label = item.label(self._templar, scope)
         except ProvisionError as error:
             label = item.loop.label
             warning = f"loop_control: label: {error.message}"
@@ -239,6 +243,7 @@ class TaskExecutor:
             result = self._run_attempts(scope, item)
         except Exception as error:  # noqa: BLE001  errors become the task's result
             result = self._error_result(error)
+        result.setdefault("failed", False)
         return results.add_reason(self._skip_in_check_mode(result, scope))
 
     def _run_attempts(self, scope: Scope, item: Mapping[str, Any]) -> Result:
@@ -268,7 +273,7 @@ class TaskExecutor:
         delay = self.preparation.number("delay", task.delay, DEFAULT_DELAY, scope)
         for number in range(1, retries + 2):
             result = self._attempt(context, number if retries else 0)
-            if retries == 0 or (context.check and result.get("skipped")):
+            if retries == 0 or "timedout" in result or (context.check and result.get("skipped")):
                 return result
             with_result = self._registration.scope_after(result, context.scope)
             if conditions.needs_no_retry(task, result, with_result, self._templar):
@@ -286,7 +291,7 @@ class TaskExecutor:
             )
             context.sleep(delay if delay >= 0 else 1.0)
             context = self.preparation.context(scope, item, arguments)
-        result.update(attempts=retries, failed=True)
+        result.update(attempts=retries, failed=bool(result.get("failed_when_result", True)))
         return result
 
     def _has_absent_delegate(self) -> bool:
@@ -311,7 +316,7 @@ class TaskExecutor:
         if retries:
             with_result = self._registration.scope_after(result, scope)
             if not conditions.needs_no_retry(task, result, with_result, self._templar):
-                result.update(attempts=retries, failed=True)
+                result.update(attempts=retries, failed=bool(result.get("failed_when_result", True)))
         return result
 
     def _attempt(self, context: TaskContext, number: int = 0) -> Result:
@@ -332,6 +337,8 @@ class TaskExecutor:
                 result = self._call_reference(context, result)
             elif context.check and result.get("changed"):
                 result = self._expected_failure(context) or result
+        except CannotRun:
+            raise
         except (TaskFailed, PythonMissing) as error:
             result = results.failure(error)
         if task.action == "setup" and gather_facts.INTERPRETER not in context.scope:
@@ -339,7 +346,8 @@ class TaskExecutor:
         if "failed" not in result and not result.get("skipped"):
             result["failed"] = result.get("rc", 0) not in (0, "0", None)
         result.setdefault("changed", False)
-        if number:
+        has_ended = "timedout" in result  # No condition can excuse that.
+        if number and not has_ended:
             result["attempts"] = number
         for witness in self._run.witnesses:
             host = self.preparation.delegate.name if self.preparation.delegate else self.host
@@ -351,7 +359,7 @@ class TaskExecutor:
         if context.check:
             check_mode.note_pending(context, result)
         self._last_scope = context.scope
-        if not result.get("skipped") and (task.changed_when or task.failed_when):
+        if not (result.get("skipped") or has_ended) and (task.changed_when or task.failed_when):
             with_result = self._registration.scope_after(result, context.scope)
             conditions.apply_result_conditions(task, result, with_result, self._templar)
         return result

@@ -14,7 +14,6 @@ from provision.templating import OMIT, Scope, Templar, is_template, look_up
 from provision.templating.lazy import finalize, wrap
 from provision.templating.undefined import Undefined
 from provision.templating.values import RenderedList
-lazy from provision.templating.lookups.files import subfolder_for
 
 _HINTS: dict[type, str] = {
     dict: 'write loop: "{{ variable | dict2items }}" to loop over a dictionary',
@@ -55,15 +54,13 @@ def items_of(task: Task, scope: Scope, templar: Templar) -> list[Item]:
 
 
 def _values(task: Task, loop: Loop, scope: Scope, templar: Templar) -> Sequence[Any]:
-    options = {}
     if loop.lookup == "first_found":
         values = _defined_terms(loop.items, scope)
-        options = {"folder": subfolder_for(task.action)}
     else:
         values = templar.render(loop.items, scope, at=task.at)
     if loop.lookup is not None:
         terms = values if isinstance(values, list) else [values]
-        values = templar.settle(look_up(loop.lookup, terms, options, scope), scope, at=task.at)
+        values = templar.settle(look_up(loop.lookup, terms, {}, scope), scope, at=task.at)
     if values is OMIT:
         return []
     if isinstance(values, tuple | set | range):
@@ -133,11 +130,12 @@ def _item(loop: Loop, values: Sequence[Any], number: int) -> Item:
 
 
 def combine(results: list[Result]) -> Result:
-    """Return the result of a loop. As in Ansible it has ``failed`` only if an item failed."""
-    combined: Result = {"results": results, "changed": False, "skipped": True}
+    """Return the result of a loop. It has ``skipped`` only if all items were skipped."""
+    combined: Result = {"results": results, "changed": False, "failed": False}
+    if all(result.get("skipped") for result in results):
+        combined["skipped"] = True
     for result in results:
         combined["changed"] = combined["changed"] or bool(result.get("changed"))
-        combined["skipped"] = combined["skipped"] and bool(result.get("skipped"))
         if result.get("failed"):
             combined["failed"] = True
         if result.get("unreachable"):
@@ -150,5 +148,5 @@ def combine(results: list[Result]) -> Result:
     elif combined.get("unreachable"):
         combined["msg"] = "One or more items were unreachable"
     else:
-        combined["msg"] = "All items skipped" if combined["skipped"] else "All items completed"
+        combined["msg"] = "All items skipped" if "skipped" in combined else "All items completed"
     return combined

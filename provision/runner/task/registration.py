@@ -6,7 +6,7 @@ from typing import Any
 from provision.errors import ProvisionError
 from provision.located import LocatedStr, location_of
 from provision.playbook.model import Task
-from provision.runner.outcome import Result, with_exception
+from provision.runner.outcome import Result, as_registered
 from provision.runner.task.loops import combine
 from provision.templating import Scope, unsafe
 from provision.templating.names import names_mentioned
@@ -18,8 +18,7 @@ class Registration(Mapping[str, Any]):
     """The results of one task on one host. Templates see this mapping as ``_task``.
 
     Parameters:
-        scope: The variables before the task. One that is named ``_task`` keeps its value,
-            except in a task whose ``register`` is a mapping.
+        scope: The variables before the task.
 
     Attributes:
         item_results: The results of the loop's finished items.
@@ -30,8 +29,7 @@ class Registration(Mapping[str, Any]):
         self._task = task
         self._latest: Result | None = None
         self._final: Result | None = None
-        is_taken = TASK_OBJECT in scope or (task.loop and task.loop.loop_var == TASK_OBJECT)
-        self._defines_object = bool(task.projections) or not is_taken
+        self._is_name_taken = task.loop is not None and task.loop.loop_var == TASK_OBJECT
         # Without a use, it would only show up in `vars`, and in what plugins receive.
         self._items_need_object = task.loop is not None and (
             bool(task.projections)
@@ -48,7 +46,7 @@ class Registration(Mapping[str, Any]):
             result = self._final or combine(self._items_so_far())
         if result is None:
             raise KeyError(name)
-        return with_exception(result)
+        return as_registered(result)
 
     def __iter__(self) -> Iterator[str]:
         return (name for name in ("result", "loop_result", "polymorphic_result") if name in self)
@@ -67,7 +65,7 @@ class Registration(Mapping[str, Any]):
 
     def _variables(self, *, has_object: bool = True) -> dict[str, Any]:
         variables: dict[str, Any] = {}
-        if has_object and self._defines_object:
+        if has_object and not self._is_name_taken:
             variables[TASK_OBJECT] = self
         if self._latest is None:
             return variables

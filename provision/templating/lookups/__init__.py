@@ -92,7 +92,7 @@ def look_up(
         undefined.use()
     if scope is None:
         raise TemplateError(f"the lookup '{name}' is called without variables")
-    request = Request(short_name, list(terms), lookup_options, scope, errors == "strict")
+    request = Request(short_name, list(terms), lookup_options, scope)
     results = []
     try:
         results = list(function(request))

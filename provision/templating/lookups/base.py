@@ -15,13 +15,12 @@ lazy from provision.inventory.variable_files import is_encrypted_file, read_text
 
 
 class Request(NamedTuple):
-    """One call of a lookup. ``is_strict`` is whether a failure is an error for the caller."""
+    """One call of a lookup."""
 
     name: str
     terms: list[Any]
     options: dict[str, Any]
     scope: Scope
-    is_strict: bool = True
 
     def items(self) -> list[Any]:
         """Return the terms as one list, with lists among them flattened by one level."""

@@ -3,7 +3,6 @@
 import csv
 import io
 import re
-from collections.abc import Callable
 from glob import glob
 from pathlib import Path
 from typing import Any
@@ -85,11 +84,11 @@ def fileglob(request: Request) -> list[Any]:
 
 
 def first_found(request: Request) -> list[Any]:
-    """Return the first file that exists. If there is none, raise an error unless ``skip`` is set.
+    """Return the first path that exists. If there is none, raise an error unless ``skip`` is set.
 
-    ``folder`` is a subfolder, such as ``files``, to search first in each role or playbook folder.
+    In each role or playbook folder, the subfolder for the task's module is searched first.
     """
-    options = request.take(files=[], paths=[], skip=False, folder=".")
+    options = request.take(files=[], paths=[], skip=False)
     skip = options["skip"]
     names: list[tuple[str, list[str]]] = []
     for term in flatten(request.terms):
@@ -97,7 +96,7 @@ def first_found(request: Request) -> list[Any]:
             continue
         if isinstance(term, dict):
             values = finalize(term)
-            skip = skip or bool(values.get("skip", False))
+            skip = values.get("skip", skip)
             paths = _split(values.get("paths", []))
             names.extend((name, paths) for name in _split(values.get("files", [])))
         elif not isinstance(term, str):
@@ -109,33 +108,17 @@ def first_found(request: Request) -> list[Any]:
             names.extend((name, _split(options["paths"])) for name in parts if name)
     names.extend((name, _split(options["paths"])) for name in _split(options["files"]))
     candidates = [str(Path(path, name)) for name, paths in names for path in paths or [""]]
-    if file := _first(request, candidates, options["folder"], Path.is_file):
-        return [file]
-    if skip:
+    kind = next((kind for kind in ("template", "var") if kind in request.scope.action), "file")
+    for name in candidates:
+        for location in request.places(name, f"{kind}s"):
+            if location.exists():
+                return [str(location.absolute())]
+    if to_bool(skip):
         return []
-    # Ansible also finds folders, and since 2.22 always searches the subfolder for the task's
-    # module. That comes last and replaces only an error, so that no playbook gets another file.
-    subfolder = subfolder_for(request.scope.action)
-    if request.is_strict and (path := _first(request, candidates, subfolder, Path.exists)):
-        return [path]
     names_text = ", ".join(name for name, _ in names)
     raise TemplateError(
         f"none of these files exists: {names_text}", hint="create one of them, or set skip=True"
     )
-
-
-def subfolder_for(action: str) -> str:
-    """Return the folder in which ``first_found`` searches for a task with this module."""
-    kind = next((kind for kind in ("template", "var") if kind in action), "file")
-    return f"{kind}s"
-
-
-def _first(request: Request, names: list[str], folder: str, fits: Callable[[Path], bool]) -> str:
-    for name in names:
-        for location in request.places(name, folder):
-            if fits(location):
-                return str(location.absolute())
-    return ""
 
 
 def _split(value: Any) -> list[str]:

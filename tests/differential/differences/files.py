@@ -12,7 +12,6 @@ from dataclasses import replace
 from tests.differential.comparison import Difference, Example, Run
 from tests.differential.expected_files import INVALID, Disk, is_as_predicted, name_of
 from tests.differential.folder import file, folder, link
-from tests.differential.tasks import VARIABLES
 
 
 def _predicted(*modules):
@@ -189,16 +188,6 @@ def _converts_all_line_endings(example, ours, theirs):
     return "\n" not in our.replace(ending, "") and our.rstrip("\r\n") == ending.join(lines)
 
 
-def _keeps_the_last_newline(example, ours, theirs):
-    if not (texts := _rendered(example, ours, theirs)):
-        return False
-    our, their = texts
-    source = ours.before[name_of(example.args, "src")].content.decode()
-    newlines = source[len(source.rstrip("\n")) :]
-    is_not_text = their in ("", str(VARIABLES["numbers"]))
-    return is_not_text and our in (their + newlines[:count] for count in range(len(newlines) + 1))
-
-
 _FILES = {"d": folder(), "d/f": file(b"old"), "f": file(b"new", 0o600), "to d": link("d")}
 _ON_NODE = {"remote_src": True, "src": "@/f", "dest": "@/d/f"}
 
@@ -318,13 +307,6 @@ DIFFERENCES = (
             {"f": file(b"{{ lines }}.")},
         ),
         _converts_all_line_endings,
-    ),
-    Difference(
-        "`template`",
-        "The newline at the end of a template is always kept. Ansible drops it if the rest renders "
-        "nothing, or only one value that is not text, such as a list.",
-        Example("template", {"src": "@/f", "dest": "@/new"}, {"f": file(b"{{ numbers }}\n")}),
-        _keeps_the_last_newline,
     ),
 )
 

@@ -254,22 +254,6 @@ def _ignored_settings(example, ours, theirs):
 
 @ALLOWANCES.add(
     "`docker_swarm_service`",
-    "An update keeps the settings that the task omits; use `[]` or `{}` to remove them. Ansible "
-    "drops them, mounts and secrets included, whenever anything else changes.",
-    service({"hostname": "one"}, mounts=[{"source": "/a", "target": "/a"}]),
-)
-def _omitted_settings(example, ours, theirs):
-    if example.module != "docker_swarm_service" or not ours.before:
-        return theirs
-    return each_setting(
-        ours,
-        theirs,
-        lambda key, our, their: _is_omitted(example.args, key) and our == ours.before.get(key),
-    )
-
-
-@ALLOWANCES.add(
-    "`docker_swarm_service`",
     "Omitted options of `restart_config`, `update_config` and `rollback_config` have Docker's "
     "defaults, and a job runs all its tasks at once. Under Ansible, tasks are then never "
     "restarted, an update replaces all at once and continues if it fails, and a job runs one task "

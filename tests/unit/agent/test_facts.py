@@ -2,6 +2,7 @@ import json
 import os
 import socket
 import subprocess
+import threading
 import time
 from pathlib import Path
 
@@ -100,13 +101,19 @@ def test_distributions_are_recognized(
     ) == expected
 
 
-def test_the_fqdn_comes_from_etc_hosts(monkeypatch: pytest.MonkeyPatch) -> None:
-    text = "127.0.0.1 localhost\n10.0.0.1 node1.example.org node1 # the node\n"
-    monkeypatch.setattr(
-        "provision.agent.facts.system.sources.read_text", lambda path, default="": text
-    )
+def test_the_fqdn_comes_from_a_resolver_that_answers_in_time(monkeypatch) -> None:
+    released = threading.Event()
+
+    def resolve(name):
+        if name == "slow":
+            released.wait(60)
+        return f"{name}.example.org"
+
+    monkeypatch.setattr(system.socket, "getfqdn", resolve)
     assert system._fqdn("node1") == {"fqdn": "node1.example.org", "domain": "example.org"}
-    assert system._fqdn("other") == {"fqdn": "other", "domain": ""}
+    monkeypatch.setattr(system, "RESOLVER_SECONDS", 0.01)
+    assert system._fqdn("slow") == {"fqdn": "slow", "domain": ""}
+    released.set()
 
 
 def test_local_facts_are_read_from_files_and_programs(tmp_path: Path) -> None:

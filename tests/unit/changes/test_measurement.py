@@ -56,7 +56,7 @@ class Machines:
             invocation=Invocation(),
         )
 
-    def take(self, cluster, replacements, names=None):
+    def take(self, cluster, replacements, names=None, kept=None):
         return dict.fromkeys(names, machine()) if names else self.records
 
     def watch(self, cluster, played, began, is_ignored):

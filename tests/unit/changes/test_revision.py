@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -210,9 +211,13 @@ def test_sigterm_during_a_build_ends_like_ctrl_c(monkeypatch):
     assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
 
 
+def end_builds(monkeypatch, finished):
+    monkeypatch.setattr(worker, "started", lambda *_, **__: nullcontext(lambda phase: finished))
+
+
 def test_a_working_tree_that_is_not_valid_still_gets_a_report(monkeypatch):
     output = "error: site.yml is not valid\n  token r2d2c3poX"
-    monkeypatch.setattr(worker, "call", lambda *_, **__: worker.Finished(None, 4, output))
+    end_builds(monkeypatch, worker.Finished(None, 4, output))
     write({"site.yml": "- hosts: all", "hosts": "web"})
     assert run(["rehearse", "site.yml", "-i", "hosts", "--since", "HEAD"]) == 4
     report = Path("reports/changes.md").read_text()
@@ -241,7 +246,7 @@ def test_a_submodule_that_is_new_or_not_checked_out_stays_out_of_the_revision(tm
 
 
 def test_a_killed_build_is_not_blamed_on_the_revision(monkeypatch, capsys):
-    monkeypatch.setattr(worker, "call", lambda *_, **__: worker.Finished(None, -9))
+    end_builds(monkeypatch, worker.Finished(None, -9))
     write({"site.yml": "- hosts: all", "hosts": "web"})
     options = ["-i", "hosts", "--since", "HEAD", "--no-leftovers", "--keep-on-failure"]
     assert run(["rehearse", "site.yml", *options]) == 1

@@ -78,6 +78,8 @@ def test_the_caller_sees_the_progress_while_the_worker_runs(tmp_path):
     with CommandOutput().phase("Building") as phase:
         phase.progress = lambda machine, text: seen.write_text(text)
         phase.write = lines.extend
-        assert call(work, seen, phase=phase).exit_code == 0
+        options = {"environment": os.environ | {"PYTHONPATH": str(ROOT)}, "shows_progress": True}
+        with worker.started(work, seen, Invocation(), **options) as wait:
+            assert wait(phase).exit_code == 0
     assert seen.read_text() == "Machines: web1: booting"
     assert "1 created" in lines[0].text

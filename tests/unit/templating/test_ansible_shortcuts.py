@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from provision.agent.foreign_start import shorten_stack_walks
 from provision.templating import ansible_shortcuts
 
 STACK = "ansible.module_utils._internal._stack"
@@ -18,7 +19,7 @@ def test_missing_modules_and_names_are_left_alone(monkeypatch, names) -> None:
     module = None if names is None else SimpleNamespace(**names)
     monkeypatch.setitem(sys.modules, STACK, module)
     monkeypatch.setitem(sys.modules, FINDER, module)
-    ansible_shortcuts.shorten_stack_walks()
+    shorten_stack_walks()
     ansible_shortcuts.cache_metadata("9.0")
     assert getattr(module, "__dict__", None) == names
 
@@ -30,7 +31,7 @@ def test_other_calls_and_results_pass_through(monkeypatch) -> None:
     module = SimpleNamespace(_meta_yml_to_dict=parse, _inspect=inspect)
     monkeypatch.setitem(sys.modules, STACK, module)
     monkeypatch.setitem(sys.modules, FINDER, module)
-    ansible_shortcuts.shorten_stack_walks()
+    shorten_stack_walks()
     ansible_shortcuts.cache_metadata("9.0")
     assert module._meta_yml_to_dict(b"a", "id") == parse(b"a", "id")
     assert module._meta_yml_to_dict(path="a") == parse(path="a")

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from provision.located import trust
-from provision.templating import Templar
+from provision.templating import Templar, libxcrypt
 
 RAW: dict[str, Any] = {
     "one": 1,
@@ -270,8 +270,10 @@ def test_templates_work_as_in_ansible(template: str, value: Any) -> None:
     ],
 )
 def test_password_hashes_match_crypt_with_the_rounds_of_ansible(
-    password: str, arguments: str, expected: str
+    password: str, arguments: str, expected: str, monkeypatch
 ) -> None:
+    """Without libxcrypt, a hash contains the given salt. tests/compat has the other case."""
+    monkeypatch.setattr(libxcrypt, "library", lambda: None)
     templar = Templar()
     template = trust(f"{{{{ '{password}' | password_hash({arguments}) }}}}")
     assert templar.render(template, templar.scope({})) == expected

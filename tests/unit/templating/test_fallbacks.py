@@ -69,3 +69,17 @@ def test_get_path_never_evaluates_its_path() -> None:
 
 def test_same_file_compares_the_files_of_two_paths() -> None:
     assert evaluate("['/' is same_file('/.'), '/' is same_file('/dev')]") == [True, False]
+
+
+@pytest.mark.parametrize(
+    "test",
+    [
+        "'10.1.1.1' is ansible.utils.in_network '10.0.0.0/8'",
+        "'11.1.1.1' is ansible.utils.in_any_network ['10.0.0.0/8', '11.0.0.0/8']",
+        "'10.1.0.0/16' is ansible.utils.subnet_of '10.0.0.0/8'",
+        "'10.0.0.0/8' is ansible.utils.supernet_of '10.1.0.0/16'",
+    ],
+)
+def test_networks_contain_addresses(test) -> None:
+    """No case can record these, because ansible.utils 6.0 gets them wrong on Python 3.15."""
+    assert evaluate(test) is True

@@ -86,16 +86,17 @@ def test_a_stored_password_is_not_written_again(tmp_path: Path) -> None:
     assert lookup("password", file) == file.read_text() == "stored"
 
 
-def test_first_found_searches_a_roles_subfolders_only_instead_of_failing(tmp_path, monkeypatch):
+def test_first_found_searches_a_roles_subfolders_first(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name in ("files/only", "files/both", "templates/both", "fallback"):
         Path(name).parent.mkdir(exist_ok=True)
         Path(name).touch()
     assert lookup("first_found", "only") == str(tmp_path / "files/only")
-    assert lookup("first_found", "only", "'fallback'") == str(tmp_path / "fallback")
-    assert lookup("first_found", "only,fallback") == str(tmp_path / "fallback")
-    assert lookup("first_found", "only", "skip=true") == []
-    assert lookup("first_found", "only", "errors='ignore'") is None
+    assert lookup("first_found", "only", "'fallback'") == str(tmp_path / "files/only")
+    assert lookup("first_found", "none,fallback") == str(tmp_path / "fallback")
+    assert lookup("first_found", "none", "skip=true") == []
+    with pytest.raises(TemplateError, match="none of these files"):
+        lookup("first_found", "none", "skip='no'")
     assert lookup("first_found", "both") == str(tmp_path / "files/both")
     assert render("{{ lookup('first_found', ['no', ['templates']]) }}") == f"{tmp_path}/templates"
     templar = Templar()

@@ -68,7 +68,7 @@ def test_a_key_logs_in(kind: str, form: PrivateFormat, passphrase: str | None) -
         (None, None, "needs ansible_private_key_passphrase"),
         ("wrong", None, "does not decrypt it"),
         ("open", 120, "is not a readable private key"),
-        ("open", None, "Tried ansible_private_key, "),
+        ("open", None, r"Tried ansible_private_key\."),
     ],
 )
 def test_a_refusal_names_its_reason_but_not_the_key(passphrase, length, reason) -> None:
@@ -82,14 +82,18 @@ def test_a_key_is_in_no_argument_and_no_representation() -> None:
     target = replace(TARGET, private_key=PrivateKey("s3cret", "s3cret"), jump_hosts=("127.0.0.2",))
     hops = route(target, through_ssh=True)
     assert [hop.private_key for hop in hops] == [target.private_key] * 2
+    assert (hops[-1].key_files, hops[-1].use_agent, hops[0].use_agent) == ((), False, True)
     assert not openssh.is_used(target)
     assert "s3cret" not in repr([target, hops, openssh.command(target)])
 
 
-def test_the_systems_ssh_is_tried_if_the_key_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_systems_ssh_is_not_tried_if_the_key_is_refused(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def refuse(target: Target) -> None:
         raise LoginRefused("permission denied")
 
     monkeypatch.setattr(ssh, "SshConnection", refuse)
     monkeypatch.setattr(pool, "OpenSshConnection", lambda target, **options: target)
-    assert pool._connect(replace(TARGET, private_key=PrivateKey("key"))) == TARGET
+    with pytest.raises(LoginRefused):
+        pool._connect(replace(TARGET, private_key=PrivateKey("key")))

@@ -1,5 +1,4 @@
 # A template in a play's `any_errors_fatal` is evaluated. ansible-core 2.19 takes each one for true.
-# since: 2.22
 - hosts: all
   gather_facts: false
   any_errors_fatal: "{{ is_strict }}"

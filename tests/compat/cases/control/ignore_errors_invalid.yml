@@ -1,4 +1,4 @@
-# A task fails if its `ignore_errors` is not a boolean, but the play continues.
+# A task fails if its `ignore_errors` is not a boolean.
 - hosts: web1
   gather_facts: false
   tasks:

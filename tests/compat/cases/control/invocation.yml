@@ -1,6 +1,4 @@
 # Registered results of a loop do not contain the arguments of the items.
-# differs: the results of loop items have no `invocation`, which contains internals of the tool
-# exit: 0
 - hosts: web1
   gather_facts: false
   tasks:

@@ -1,5 +1,4 @@
 # `validate_argspec` checks a play's variables on each host, whatever the tags select.
-# since: 2.20
 # run: -e number=80 --tags files
 # run: -e number=eighty
 # run: -e number=80 --list-tasks

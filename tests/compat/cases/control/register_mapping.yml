@@ -1,5 +1,4 @@
 # `register` can be a mapping from variables to expressions, which use `_task` and each other.
-# since: 2.21
 - hosts: web
   gather_facts: false
   tasks:

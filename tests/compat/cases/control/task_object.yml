@@ -1,5 +1,4 @@
 # Conditions see the task's result as `_task`, without `register`.
-# since: 2.21
 - hosts: web1
   gather_facts: false
   tasks:

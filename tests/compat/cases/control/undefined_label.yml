@@ -1,5 +1,4 @@
 # An undefined value in the `label` of a loop item does not fail the task.
-# since: 2.22
 - hosts: web1
   gather_facts: false
   tasks:

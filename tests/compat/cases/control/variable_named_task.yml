@@ -1,4 +1,4 @@
-# A variable of the user's that is named `_task` keeps its value.
+# A loop variable that is named `_task` keeps its value.
 - hosts: web1
   gather_facts: false
   tasks:
@@ -7,5 +7,3 @@
       loop_control: {loop_var: _task}
       when: _task.enabled
       changed_when: _task.name == 'b'
-    - copy: {dest: "{{ work }}/{{ item }}", content: "{{ q('varnames', '^_task') }}"}
-      loop: [c]

@@ -1,6 +1,4 @@
-# The result of `copy` also contains `path`.
-# differs: `copy` always returns `path`, as documented; Ansible returns it only if the file existed before
-# exit: 0
+# The result of `copy` contains `path` only if the file existed before.
 - hosts: web1
   gather_facts: false
   tasks:

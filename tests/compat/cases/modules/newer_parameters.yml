@@ -1,5 +1,4 @@
 # `encoding` of lineinfile and blockinfile, `armor` of slurp, and new values of stat.
-# since: 2.21
 - hosts: web1
   gather_facts: false
   vars:

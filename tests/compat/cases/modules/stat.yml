@@ -1,5 +1,4 @@
 # The result of `stat` for files, folders, links and missing paths.
-# since: 2.21
 - hosts: web1
   gather_facts: false
   vars: {keys: [exists, isreg, isdir, islnk, mode, size, checksum, executable, readable, writeable, mimetype, charset, isuid, xusr, woth, nlink, lnk_target]}

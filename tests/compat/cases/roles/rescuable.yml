@@ -1,5 +1,4 @@
 # With `rescuable`, a role's missing file fails the task. Without it, the run ends.
-# since: 2.21
 - hosts: web1
   gather_facts: false
   tasks:

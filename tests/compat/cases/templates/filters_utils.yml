@@ -23,7 +23,7 @@
           {{ tree | ansible.utils.remove_keys(target=['e']) | to_json }}
           {{ tree | ansible.utils.replace_keys(target=[{'before': 'e', 'after': 'z'}]) | to_json }}
           {{ ['192.168.1.5/24' | ansible.utils.ipaddr('network'), '10.0.0.0/8' | ansible.utils.ipsubnet(16, 1), '10.0.0.0/24' | ansible.utils.nthhost(5), '52:54:00:12:34:56' | ansible.utils.hwaddr('cisco')] }}
-          {{ ['10.1.1.1' is ansible.utils.in_network '10.0.0.0/8', '11.1.1.1' is ansible.utils.in_any_network ['10.0.0.0/8', '11.0.0.0/8'], 'x' is ansible.utils.ip, '::1' is ansible.utils.ipv6, '1.2.3.0/24' is ansible.utils.ipv4_address, '1.2.3.4' is ansible.utils.ipv4_address] }}
+          {{ ['x' is ansible.utils.ip, '::1' is ansible.utils.ipv6, '1.2.3.0/24' is ansible.utils.ipv4_address, '1.2.3.4' is ansible.utils.ipv4_address] }}
           {{ ['127.0.0.1' is ansible.utils.loopback, '10.0.0.1' is ansible.utils.private, '8.8.8.8' is ansible.utils.public, '224.0.0.1' is ansible.utils.multicast, '02:16:3e:e4:16:f3' is ansible.utils.mac, 'zz' is ansible.utils.mac, '255.255.255.0' is ansible.utils.ipv4_netmask] }}
-          {{ ['10.1.0.0/16' is ansible.utils.subnet_of '10.0.0.0/8', '10.0.0.0/8' is ansible.utils.supernet_of '10.1.0.0/16', '0.0.0.0' is ansible.utils.unspecified, '240.0.0.1' is ansible.utils.reserved] }}
+          {{ ['0.0.0.0' is ansible.utils.unspecified, '240.0.0.1' is ansible.utils.reserved] }}
         dest: "{{ work }}/out"

@@ -1,5 +1,4 @@
 # Filters and their arguments from ansible-core 2.21 and 2.22.
-# since: 2.22
 # run: --vault-password-file password
 - hosts: web1
   gather_facts: false

@@ -132,7 +132,11 @@ def test_the_spec_has_the_format_of_the_engine():
 )
 def test_each_difference_is_found_and_corrected(requested, changed):
     current_spec = spec_of(**ALL)
-    desired_service = desired(**requested)
+    desired_service = (
+        desired(**{**ALL, **requested})
+        if "image" in requested
+        else desired(image=None, **requested)
+    )
     assert list(desired_service.differences(current_spec)) == [changed]
     if changed != "force_update":
         assert desired_service.differences(desired_service.spec(current_spec)) == {}
@@ -173,9 +177,20 @@ def test_default_values_do_not_count_as_differences():
 def test_only_differing_settings_are_changed():
     current_spec = spec_of(**ALL)
     container(current_spec)["Isolation"] = "default"
-    new_spec = desired(env=["A=2"]).spec(current_spec)
+    new_spec = desired(**{**ALL, "env": ["A=2"]}).spec(current_spec)
     container(current_spec)["Env"] = ["A=2"]
     assert new_spec == current_spec
+
+
+def test_an_update_with_an_image_drops_what_the_task_omits():
+    mounts = [{"source": "/a", "target": "/a"}]
+    current_spec = spec_of(mounts=mounts, replicas=3, hostname="one")
+    assert desired(hostname="one").differences(current_spec) == {}
+    update = desired(hostname="two")
+    assert list(update.differences(current_spec)) == ["hostname", "mounts"]
+    new_spec = update.spec(current_spec)
+    assert container(new_spec) == {"Image": "busybox:1", "Hostname": "two"}
+    assert new_spec["Mode"] == current_spec["Mode"]
 
 
 def test_a_pinned_digest_matches_the_image_name():
@@ -217,7 +232,7 @@ def test_a_job_keeps_its_limit_of_concurrent_tasks(first, requested, expected):
 
 def test_recreating_a_service_only_changes_its_mode():
     current_spec = spec_of(**ALL)
-    new_spec = desired(mode="global").spec(current_spec)
+    new_spec = desired(image=None, mode="global").spec(current_spec)
     assert new_spec["Mode"] == {"Global": {}}
     assert new_spec["TaskTemplate"] == current_spec["TaskTemplate"]
 

@@ -17,7 +17,11 @@ def test_command_returns_status_output_and_times(call: Any) -> None:
 
 def test_the_result_of_a_failure_contains_the_command(call: Any) -> None:
     result = call("shell", cmd="echo out; echo err >&2; exit 3")
-    assert result["failed"] and result["rc"] == 3 and result["msg"] == "non-zero return code"
+    assert (
+        result["failed"]
+        and result["rc"] == 3
+        and result["msg"] == "The command exited with a non-zero return code."
+    )
     assert (result["stdout"], result["stderr"]) == ("out", "err")
     result = call("command", argv=["/no/such/program"])
     assert result["failed"] and "/no/such/program" in result["msg"]

@@ -47,7 +47,7 @@ def test_service_facts_list_init_scripts_aliases_and_failed_units(call, tmp_path
         "ssh": ("running", None),
         "ssh.service": ("running", "enabled"),
         "sshd.service": ("active", "alias"),
-        "shop.service": ("failed", "failed"),
+        "shop.service": ("stopped", "failed"),
         "idle.service": ("inactive", "disabled"),
         "getty@.service": ("unknown", "enabled"),
         "getty@tty1.service": ("running", "active"),

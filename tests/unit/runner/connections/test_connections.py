@@ -1,5 +1,6 @@
 """Variables, keywords and options determine the connection to a host."""
 
+import json
 import sys
 from typing import Any
 
@@ -11,7 +12,6 @@ from provision.runner.connections import ssh_arguments
 from provision.runner.connections.resolver import resolve
 from provision.runner.options import RunOptions
 from provision.transport.target import Become, PrivateKey
-from tests.unit.runner.harness import Project
 
 
 def connection(variables: dict[str, Any] | None = None, **more: Any) -> Any:
@@ -177,14 +177,22 @@ KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\ns3cret"
 def test_a_variable_can_contain_a_key(name: str) -> None:
     target = connection({name: KEY, f"{name}_passphrase": 1234}).target
     assert target.private_key == PrivateKey(KEY, "1234")
-    assert connection({name: "~/.ssh/id_rsa"}).target.private_key is None
 
 
-def test_a_key_that_cannot_be_read_leaves_the_other_logins(project: Project) -> None:
-    recorded = project.tasks("- ping:\n  vars: {ansible_private_key: '{{ missing }}'}", "a")
-    assert recorded.exit_code == 0
-    messages = [getattr(event, "message", "") for event in recorded.events]
-    assert any("continuing without ansible_private_key" in message for message in messages)
+@pytest.mark.parametrize(
+    ("variables", "message"),
+    [
+        ({"ansible_private_key": "~/.ssh/id_rsa"}, "does not contain a private key"),
+        ({"ansible_private_key": "{{ missing }}"}, "is undefined"),
+        ({"ansible_private_key": KEY, "provision_ssh_client": "openssh"}, "needs Paramiko"),
+        ({"ansible_password": "x", "ansible_ssh_extra_args": "-b 127.0.0.2"}, "options: -b"),
+    ],
+)
+def test_a_login_that_would_ignore_a_setting_is_refused(project, variables, message) -> None:
+    login = {"ansible_connection": "ssh", "ansible_host": "127.0.0.1", "ansible_port": 9}
+    recorded = project.tasks(f"- ping:\n  vars: {json.dumps(login | variables)}", "a")
+    assert recorded.exit_code == 2
+    assert message in str([getattr(event, "result", "") for event in recorded.events])
 
 
 def test_sudo_and_su_read_their_own_options() -> None:

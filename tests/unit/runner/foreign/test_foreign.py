@@ -92,7 +92,8 @@ def test_only_imported_files_are_packed(tmp_path: Path) -> None:
 
 def test_a_result_is_found_in_other_output() -> None:
     assert result_of("m", _completed('noise {\n{"changed": true, "_ansible_x": 1}\n')) == {
-        "changed": True
+        "ansible_parsed": True,
+        "changed": True,
     }
     result_with_junk = result_of("m", _completed('{"changed": false}\nleft over\n'))
     assert result_with_junk["warnings"] == ["m also printed: left over"]
@@ -123,6 +124,7 @@ def test_tagged_values_are_converted() -> None:
         "text": {"__ansible_type": "_AnsibleTaggedStr", "value": "x", "tags": []},
     }
     assert result_of("m", _completed(json.dumps(output))) == {
+        "ansible_parsed": True,
         "warnings": ["mind the step"],
         "deprecations": [
             {
