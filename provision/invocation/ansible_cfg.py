@@ -22,13 +22,12 @@ from provision import text_files
 from provision.agent.spec import FALSE_WORDS, TRUE_WORDS
 from provision.errors import DataError, Location, UsageError
 from provision.invocation.known_settings import (
-    AS_ANSIBLE_SETTINGS,
-    DECISIVE_KEYS,
     OTHER_PLACES,
     SETTINGS,
     UNUSED_VARIABLES,
     Setting,
     has_fixed_value,
+    is_decisive,
     is_known,
 )
 from provision.printing import echo
@@ -164,8 +163,7 @@ class AnsibleSettings:
     @property
     def decisive(self) -> list[str]:
         """Return the unused settings without which a playbook could have other results."""
-        keys = (text.split()[0].removeprefix("$ANSIBLE_").lower() for text in self.unused)
-        return [text for text, key in zip(self.unused, keys, strict=True) if key in DECISIVE_KEYS]
+        return [text for text in self.unused if any(map(is_decisive, _names_in(text)))]
 
     @property
     def variables(self) -> dict[str, Any]:
@@ -212,8 +210,7 @@ def read_settings(
     overwrite = environment.get(OVERWRITE) or "no"
     settings.lets_rehearsals_overwrite = _flag(overwrite, f"${OVERWRITE}")
     file_values = _read_file(settings.file) if settings.file else {}
-    used = (*SETTINGS, *(AS_ANSIBLE_SETTINGS if settings.as_ansible else ()))
-    for setting in used:
+    for setting in SETTINGS:
         file_text = file_values.pop((setting.section, setting.key), None)
         if other_place := OTHER_PLACES.get(setting.key):
             file_text = file_values.pop(other_place, file_text)
@@ -231,12 +228,18 @@ def read_settings(
     ]
     settings.unused += [
         f"${name}"
-        for name in sorted(UNUSED_VARIABLES & (environment.keys() - {s.variable for s in used}))
+        for name in sorted(UNUSED_VARIABLES & environment.keys())
         if not has_fixed_value(name.removeprefix("ANSIBLE_").lower(), environment[name])
     ]
     if settings.unused and warn:
         echo(f"[WARNING]: provision does not use {', '.join(settings.unused)}", error=True)
     return settings
+
+
+def _names_in(unused: str) -> list[str]:
+    """Return the key and the section in the description of an unused setting."""
+    key, *place = unused.split()
+    return [key.removeprefix("$ANSIBLE_").lower(), *(word.strip("[]") for word in place[1:2])]
 
 
 def _find_file(environment: Mapping[str, str], trust_folder: bool) -> Path | None:

@@ -3,6 +3,7 @@
 https://docs.ansible.com/ansible/latest/reference_appendices/config.html
 """
 
+import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -128,6 +129,12 @@ SETTINGS = (
             "ANSIBLE_CACHE_PLUGIN_TIMEOUT",
         ),
         ("force_handlers", "flag", "--force-handlers"),
+        (
+            "inject_facts_as_vars",
+            "flag",
+            "whether facts are variables too",
+            "ANSIBLE_INJECT_FACT_VARS",
+        ),
         ("error_on_missing_handler", "flag", "whether tasks that notify an unknown handler fail"),
         ("private_role_vars", "flag", "hide the variables of roles from tasks outside of them"),
         ("any_errors_fatal", "flag", "the default `any_errors_fatal` of plays and tasks"),
@@ -210,29 +217,19 @@ OTHER_PLACES = {
 }
 """Another section and key of some settings. It has priority."""
 
-AS_ANSIBLE_SETTINGS = (
-    Setting(
-        "defaults",
-        "inject_facts_as_vars",
-        "ANSIBLE_INJECT_FACT_VARS",
-        "flag",
-        "whether facts are variables too",
-    ),
-)
-"""Settings that apply only with $PROVISION_AS_ANSIBLE."""
-
 # Settings for parts of Ansible that provision does not have, such as retry files and
 # polling. They are ignored without a warning.
 _IRRELEVANT_BY_SECTION = {
-    "defaults": """agnostic_become_prompt command_warnings cow_selection cowpath
+    "defaults": """command_warnings cow_selection cowpath
         cowsay_enabled_stencils internal_poll_interval local_tmp localhost_warning
         module_compression nocows pipelining poll_interval retry_files_save_path
         show_task_path_on_failure syslog_facility use_persistent_connections
         worker_session_isolation""",
     "connection": "pipelining",
+    "privilege_escalation": "agnostic_become_prompt",
     "ssh_connection": """control_path control_path_dir pipelining scp_if_ssh sftp_batch_mode
         transfer_method usetty""",
-    "inventory": "enable_plugins",
+    "inventory": "any_unparsed_is_failed enable_plugins unparsed_is_failed",
 }
 _IRRELEVANT_KEYS = {
     (section, key) for section, keys in _IRRELEVANT_BY_SECTION.items() for key in keys.split()
@@ -242,6 +239,7 @@ _IRRELEVANT_SECTIONS = (
 )  # fmt: skip
 
 _FIXED_VALUES = {
+    "become_allow_same_user": "false",
     "bin_ansible_callbacks": "false",
     "check_mode_markers": "false",
     "devel_warning": "false",
@@ -249,12 +247,12 @@ _FIXED_VALUES = {
     "display_included_hosts": "true",
     "display_traceback": "never",
     "error_on_undefined_vars": "true",
-    "inject_facts_as_vars": "true",
     "inject_invocation": "false",
     "jinja2_native": "true",
     "keep_remote_files": "false",
     "playbook_vars_root": "top",
     "retry_files_enabled": "false",
+    "run_vars_plugins": "demand",
     "show_per_host_start": "false",
     "system_warnings": "true",
 }
@@ -295,13 +293,22 @@ UNUSED_VARIABLES = frozenset(f"ANSIBLE_{name.upper()}" for name in _OTHER_VARIAB
 """Variables of ansible-core that provision ignores. Other variables may belong to a playbook."""
 
 
-DECISIVE_KEYS = frozenset(
-    (
-        *("null_representation", "playbook_vars_root", "precedence", "private_key"),
-        *("sudo_chdir", "sudo_user", "yaml_filename_ext", "yaml_valid_extensions"),
-    )
+_DECISIVE = re.compile(
+    r"""become_allow_same_user | inject_invocation | null_representation | playbook_vars_root
+    | precedence | private_key | run_vars_plugins | vault_encrypt_salt | yaml_filename_ext
+    | yaml_valid_extensions | (su|sudo)_(chdir|exe|flags|pass|user) | lookup_url_\w+
+    | (su|sudo)_become_plugin | url_lookup""",
+    re.VERBOSE,
 )
-"""The unused settings with which Ansible would get other values, or log in as somebody else."""
+
+
+def is_decisive(name: str) -> bool:
+    """Return whether Ansible would get other values with an unused setting, or another login.
+
+    Parameters:
+        name: the key or the section, or the variable in lower case without its prefix.
+    """
+    return _DECISIVE.fullmatch(name) is not None
 
 
 def is_known(section: str, key: str) -> bool:

@@ -6,7 +6,7 @@ If the reference merely failed on such input, nothing would check what provision
 import os
 from pathlib import Path
 
-_FOR_BYTES = {r"(?u)^\w=": r"^(?:\w|é)=", r"(?u)\w": r"\w|é", r"\u00e9": "é"}
+_EDITORS = ("blockinfile", "ini_file", "lineinfile", "replace")
 _LATIN_1, _STAND_IN = b"\xe9", "\ue0e9".encode()
 
 
@@ -19,8 +19,9 @@ class Rephrasing:
         self._root = root
 
     def reference(self, module, args, check=False):
-        if module != "ini_file":
-            return self._machine.reference(module, plain_patterns(module, args), check)
+        args = plain_patterns(module, args)
+        if module not in _EDITORS or "encoding" in args:
+            return self._machine.reference(module, args, check)
         self._replace(_LATIN_1, _STAND_IN)
         result = self._machine.reference(module, args, check)
         self._replace(_STAND_IN, _LATIN_1)
@@ -46,12 +47,10 @@ def plain_patterns(module, args):
             if args.get("after"):
                 args["after"] = "(?m)" + args["after"]
     elif module in ("lineinfile", "blockinfile"):
-        if args.get("regexp") in _FOR_BYTES:
-            args["regexp"] = _FOR_BYTES[args["regexp"]]
         for name in {"insertafter", "insertbefore"} & set(args):
             is_for_new_file = "(?m)" in args[name] and not Path(args["path"]).exists()
             is_idle = args[name] == "(" or (module == "blockinfile" and is_for_new_file)
-            args[name] = "nowhere" if is_idle else _FOR_BYTES.get(args[name], args[name])
+            args[name] = "nowhere" if is_idle else args[name]
         if module == "blockinfile" and args.get("insertafter") == "BOF":
             args["insertbefore"] = args.pop("insertafter")
     return args

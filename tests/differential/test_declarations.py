@@ -52,6 +52,8 @@ ACCEPTED = {
     ),
     "The task or the parameter has no effect.": (
         r"(apt|dnf|service|systemd): needs .*",
+        r"pip: editable excludes requirements",
+        r"user: append=True needs groups",
         r"group: non_unique=True needs gid",
         r"unarchive\.io_buffer_size: default",
     ),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 import re
 from typing import Any, Dict, List, Optional, Pattern
@@ -58,7 +59,7 @@ def load(task: ModuleTask, create: bool) -> Optional[str]:
         return None
     encoding = _encoding(task)
     try:
-        return files.read_bytes(path).decode(encoding, "surrogateescape")
+        return files.read_bytes(path).decode(codecs.lookup(encoding).name, "surrogateescape")
     except (LookupError, UnicodeError) as error:
         raise task.fail(f"cannot read the file as {encoding}: {error}") from None
 
@@ -71,7 +72,7 @@ def _encode(task: ModuleTask, text: str) -> bytes:
     encoding = _encoding(task)
     try:
         return text.encode(encoding, "surrogateescape")
-    except (LookupError, UnicodeError) as error:  # an empty file decodes with any name
+    except UnicodeError as error:
         raise task.fail(f"cannot write the file as {encoding}: {error}") from None
 
 

@@ -1,6 +1,5 @@
 """Deliberate differences of the modules that edit text. Each example edits the path ``f``."""
 
-import re
 from collections import Counter
 
 from tests.differential.comparison import Difference, Example
@@ -160,32 +159,11 @@ def _lines_in_blocks(lines, begin, end):
 
 
 @edits_only_its_file
-def _anchor_after_other_characters(example, ours, theirs):
-    args = example.args
-    anchor = args.get("insertafter") or args.get("insertbefore") or ""
-    if example.module != "blockinfile" or not anchor.startswith("(?m)"):
+def _undecodable(example, ours, theirs):
+    if example.module not in ("lineinfile", "blockinfile", "replace"):
         return False
-    begin, end = _markers(args)
-    for state, step in ((ours.before, ours.first), (ours.first.state, ours.second)):
-        before, after = content_of(state), content_of(step.state)
-        match = re.search(anchor.encode(), before)
-        if not match or {begin, end} <= set(lines_of(state)) or before[: match.end()].isascii():
-            continue
-        if step.failed:
-            return "validate" in args and "validate" in step.result["msg"]
-        is_after = "insertafter" in args
-        index = before.count(b"\n", 0, match.span()[is_after]) + is_after
-        head = b"".join(before.splitlines(keepends=True)[:index])
-        tail = before[len(head) :]
-        inserted = after.removeprefix(head).removesuffix(tail).strip(b"\n")
-        block = b"\n".join([begin, args["block"].encode().removesuffix(b"\n"), end])
-        is_wanted = args["block"] and args.get("state") != "absent"
-        return (
-            after.startswith(head)
-            and after.endswith(tail)
-            and inserted == (block if is_wanted else b"")
-        )
-    return False
+    is_ours_valid = "decode" not in ours.first.result.get("msg", "")
+    return is_ours_valid and "codec can't decode" in theirs.first.result.get("msg", "")
 
 
 @edits_only_its_file
@@ -234,10 +212,10 @@ DIFFERENCES = (
     ),
     Difference(
         "`lineinfile`, `blockinfile`, `replace`",
-        r"Some patterns with an evident meaning work only in provision: `(?u)` and `\u00e9`, "
+        "Some patterns with an evident meaning work only in provision: "
         r"`insertafter: BOF` for a block, `(?m)` for a block in a new file, and `a\|b` or flags in "
         "`after` and `before`.",
-        Example("lineinfile", {"path": "f", "line": "a", "regexp": r"(?u)\w"}, {"f": file()}),
+        Example("replace", {"path": "f", "regexp": "a", "before": "(?m)^b"}, {"f": file(b"a\nb")}),
         _more_patterns,
     ),
     Difference(
@@ -261,20 +239,16 @@ DIFFERENCES = (
         _damaged_markers,
     ),
     Difference(
-        "`blockinfile`",
-        "With `(?m)` in `insertafter` or `insertbefore`, a new block goes next to the match. "
-        "Ansible puts it further down, or fails, if text up to the match is not ASCII.",
-        Example(
-            "blockinfile",
-            {"path": "f", "block": "x", "insertafter": "(?m)^a$"},
-            {"f": file("é\na\nb\n".encode())},
-        ),
-        _anchor_after_other_characters,
+        "`lineinfile`, `blockinfile`, `replace`",
+        "Bytes that do not fit `encoding`, such as a Latin-1 comment, stay as they are; Ansible "
+        "fails.",
+        Example("lineinfile", {"path": "f", "line": "a"}, {"f": file(b"caf\xe9\n")}),
+        _undecodable,
     ),
     Difference(
         "`replace`",
-        "Text that `encoding` cannot represent is refused, even in check mode; Ansible writes "
-        "question marks.",
+        "Text that `encoding` cannot represent is refused, even in check mode; Ansible fails "
+        "only when it writes.",
         Example(
             "replace",
             {"path": "f", "regexp": "a", "replace": "€", "encoding": "latin-1"},

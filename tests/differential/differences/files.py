@@ -196,7 +196,17 @@ DIFFERENCES = (
         "`file`, `copy`",
         "Check mode reports the change or the error of a real run in more cases. Ansible misses "
         "some, such as a new owner for a link without a target.",
-        Example("file", {"path": "@/f/", "src": "@/d/f", "state": "hard"}, _FILES),
+        Example(
+            "file",
+            {
+                "path": "@/f",
+                "src": "@/new",
+                "state": "link",
+                "force": True,
+                "group": "no such name",
+            },
+            _FILES,
+        ),
         _predicts_the_real_run,
     ),
     Difference(

@@ -106,7 +106,7 @@ def _applies_contains_to_every_type(example, ours, theirs):
 
 def _skips_only_the_file(example, ours, theirs):
     errors = str(theirs.first.result.get("skipped_paths"))
-    return "Failed to read" in errors and _finds_what_it_should(example, ours, theirs)
+    return "Failed to decode" in errors and _finds_what_it_should(example, ours, theirs)
 
 
 def _counts_depth_from_the_path(example, ours, theirs):

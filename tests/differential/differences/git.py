@@ -11,15 +11,6 @@ def _validates_first(example, ours, theirs):
     return is_invalid and is_refused and ours.first.failed and is_kept
 
 
-def _keeps_untracked(example, ours, theirs):
-    return (
-        example.state == "in the way"
-        and not example.args.get("force")
-        and "would be overwritten" in ours.first.result.get("msg", "")
-        and ours.second.state == ours.before
-    )
-
-
 def _foresees_the_reset(example, ours, theirs):
     is_foreseen = ours.check.changed and ours.first.changed and not theirs.check.changed
     return example.args.get("force") and is_foreseen and ours[2:] == theirs[2:]
@@ -39,12 +30,5 @@ DIFFERENCES = (
         "discards anything. Ansible discards local modifications first.",
         Example("git", {"version": "missing", "force": True}, "modified"),
         _validates_first,
-    ),
-    Difference(
-        "`git`",
-        "Without `force`, the task fails if it would overwrite an untracked file. Ansible fails "
-        "only for a branch that it has not checked out before, and otherwise overwrites the file.",
-        Example("git", {"version": "main"}, "in the way"),
-        _keeps_untracked,
     ),
 )

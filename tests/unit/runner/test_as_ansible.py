@@ -49,17 +49,14 @@ def test_a_variable_can_still_hold_a_range(play):
     assert play([task], "1").returncode == 0
 
 
-def test_inject_facts_as_vars_applies_only_with_the_switch(play, tmp_path):
+def test_inject_facts_as_vars_applies(play, tmp_path):
     tasks = [
         "{setup: {gather_subset: min}, failed_when: ansible_system is defined}",
         "assert: {that: [ansible_system is undefined, ansible_facts.system is defined]}",
         "assert: {that: ansible_local is defined}",
     ]
     assert play(tasks, "1").returncode == 2
-    ignored = play(tasks, "", **NO_INJECTION)
-    assert ignored.returncode == 2
-    assert "does not use" in ignored.stdout
-    from_variable = play(tasks, "1", **NO_INJECTION)
+    from_variable = play(tasks, "", **NO_INJECTION)
     (tmp_path / "ansible.cfg").write_text("[defaults]\ninject_facts_as_vars = False")
     for result in (from_variable, play(tasks, "1")):
         assert result.returncode == 0, result.stdout

@@ -45,7 +45,9 @@ def test_shell_uses_the_configured_shell(play, tmp_path, task, options, shell):
     assert (tmp_path / "shell").read_text().strip() == shell
 
 
-@pytest.mark.parametrize("name", ["ANSIBLE_PRECEDENCE", "ANSIBLE_SUDO_USER"])
+@pytest.mark.parametrize(
+    "name", ["ANSIBLE_PRECEDENCE", "ANSIBLE_SUDO_USER", "ANSIBLE_LOOKUP_URL_AGENT"]
+)
 def test_a_setting_that_would_change_results_is_refused(play, tmp_path, name):
     result = play(SHELL, **{name: "other"})
     assert result.returncode and f"cannot follow ${name}" in result.stdout
@@ -90,3 +92,10 @@ def test_hosts_share_a_hash_only_if_they_share_its_salt():
     same = [crypt.hash_password("a", salt="fixed", rounds=1000) for _ in range(2)]
     assert same[0] is same[1]
     assert crypt.hash_password("a", rounds=1000) != crypt.hash_password("a", rounds=1000)
+
+
+def test_the_section_of_a_become_plugin_is_refused(play, tmp_path):
+    (tmp_path / "ansible.cfg").write_text("[sudo_become_plugin]\nuser = other")
+    result = play(SHELL)
+    assert result.returncode != 0 and "user in [sudo_become_plugin]" in result.stdout
+    assert not (tmp_path / "shell").exists()

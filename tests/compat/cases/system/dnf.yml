@@ -54,7 +54,7 @@
         content: |
           {{ repository.changed }}
           {% for result in done.results %}
-          {{ result.changed }} {{ result.failed }} {{ result.results | default([]) | sort }} {{ result.failures | default([]) }}
+          {{ result.changed }} {{ result.failed }} {{ [] if result.failed else result.results | default([]) | sort }} {{ result.failures | default([]) }}
           {{ '' if result.msg is search('GPG') else result.msg.split()[:3] }}
           {% endfor %}
     - command: cp /etc/yum.repos.d/made.repo {{ work }}

@@ -25,7 +25,7 @@
       register: reset
     - copy:
         dest: "{{ work }}/results.json"
-        content: "{{ [planned, set, again, clock, reset] | map('combine', {'msg': ''}) | to_nice_json }}"
+        content: "{{ [planned, set, again, clock, reset] | map('combine', {'msg': '', 'deprecations': ''}) | to_nice_json }}"
     - copy:
         dest: "{{ work }}/others.txt"
         content: "{{ date.stdout }} {{ unknown.failed }} {{ nothing.failed }} {{ nothing.msg }}"
