@@ -10,6 +10,7 @@ Results are saved only if all parts have run.
 import argparse
 import io
 import json
+import shlex
 import shutil
 import tarfile
 import tempfile
@@ -110,6 +111,10 @@ def _repeated(module: str, **arguments: str) -> Callable[[Path, int], Tasks]:
     return write
 
 
+def _python(module: str, call: str) -> str:
+    return shlex.join([str(peers.peer("python")), "-c", f"import {module}; {module}.{call}"])
+
+
 PARTS = {
     "filter": Part("hosts", (10, 500), _over_hosts("hostvars | addresses(groups.web)")),
     "json_query": Part(
@@ -126,16 +131,13 @@ PARTS = {
         "values",
         (10, 300),
         _vault_values,
-        lambda count: (
-            f"openssl kdf -keylen 80 -kdfopt digest:SHA256 -kdfopt pass:x -kdfopt salt:y "
-            f"-kdfopt iter:{10_000 * count} PBKDF2"
-        ),
+        lambda count: _python("hashlib", f"pbkdf2_hmac('sha256', b'', b'', {10_000 * count}, 80)"),
     ),
     "password_hash": Part(
         "hashes",
         (1, 20),
         _repeated("debug", msg="{{{{ 'word{n}' | password_hash('sha512', 'thesaltof{n}') }}}}"),
-        lambda count: f"openssl passwd -6 -salt 'rounds={656_000 * count}$salt' word1",
+        lambda count: f"perl -e 'crypt(q(word1), q($6$rounds={656_000 * count}$sixteencharacter))'",
     ),
     "unarchive": Part("files", (10, 5000), _archive),
     "debconf": Part(
@@ -201,7 +203,8 @@ def measure(name: str, size: int, folder: Path, rounds: int) -> dict[str, Measur
     ]
     if part.own_work:
         contenders.append(Contender("own work", ["sh", "-c", part.own_work(size)]))
-    return interleaved(contenders, rounds, rounds_of={"ansible": 1}, cold={"ansible", "own work"})
+    slow = {"ansible": 1} if part.unit == "tasks" and size > 10 else {}
+    return interleaved(contenders, rounds, rounds_of=slow, cold={"ansible", "own work"})
 
 
 def main() -> None:

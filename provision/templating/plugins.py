@@ -49,6 +49,8 @@ _CLASSES = {"filter": "FilterModule", "test": "TestModule"}
 _KINDS = ("action", "cache", "callback", "connection", "lookup", "module", "module_utils", "vars")
 """The kinds of plugins that ansible-core finds beside playbooks and in roles."""
 _NEEDS_ANSIBLE = rb"from\s*\.|from\s+ansible|import.*ansible|importlib|__package__"
+_JSON_QUERY = "community.general.json_query"
+"""The collection's filter calls the same library, but would import ansible-core first."""
 _lock = threading.RLock()
 
 
@@ -64,18 +66,19 @@ class Plugins:
         self._projects: list[Path] = []
         self._configured: Mapping[str, Sequence[Path]] = {}
         self._local: dict[str, dict[str, Function]] = {}
+        self._lookups: set[str] | None = None
         self._registered_project_count = 0
 
     def add(self, project: Path) -> None:
         """Use the plugins in the folder of a playbook or role for all further templates."""
         if project.absolute() not in self._projects:
             self._projects.append(project.absolute())
-            self._local.clear()
+            self._local, self._lookups = {}, None
 
     def configure(self, folders: Mapping[str, Sequence[Path]]) -> None:
         """Use the plugins in these folders, listed by kind, such as ``filter``."""
         self._configured = folders
-        self._local.clear()
+        self._local, self._lookups = {}, None
 
     def local(self, kind: str) -> Mapping[str, Function]:
         """Return the filters or tests from the user's folders by name."""
@@ -93,6 +96,8 @@ class Plugins:
         """Return a filter or test of an installed collection or provision's fallback, or None."""
         name = full_name(kind, name)
         fallback = FALLBACKS[kind].get(name)
+        if fallback and name == _JSON_QUERY and importlib.util.find_spec("jmespath"):
+            return _adapt(kind, fallback, for_plugin)
         try:
             function = self._from_collection(kind, name)
         except TemplateError:
@@ -145,7 +150,10 @@ class Plugins:
 
     def has_local_lookup(self, name: str) -> bool:
         """Return whether the user's folders contain a lookup, which replaces provision's own."""
-        return any((folder / f"{name}.py").is_file() for folder in self.folders("lookup"))
+        if self._lookups is None:
+            files = (file for folder in self.folders("lookup") for file in folder.glob("*.py"))
+            self._lookups = {file.stem for file in files}
+        return name in self._lookups
 
     def replaces(self, kind: str, name: str) -> bool:
         """Return whether the user's folders contain a filter, test or lookup of this name."""

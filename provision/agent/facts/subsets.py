@@ -1,7 +1,7 @@
 """The collectors of facts by Ansible's names, and the choices of gather_subset.
 
 The facts of each name, and how names and negations combine, match the results of setup in
-ansible-core 2.19.
+ansible-core.
 """
 
 from __future__ import annotations

@@ -21,8 +21,7 @@ def run(context: TaskContext) -> Result:
         }
     context.censor.always_shown = True
     if args["var"] is None:
-        has_message = isinstance(context.task.args, dict) and "msg" in context.task.args
-        if args["msg"] is None and not has_message:
+        if args["msg"] is None and "msg" not in context.given_args:
             return {"changed": False, "msg": DEFAULT_MESSAGE}
         return {"changed": False, "msg": args["msg"]}
     name = args["var"]

@@ -5,7 +5,7 @@ from typing import Any
 from provision.errors import MissingFile, PlaybookError
 from provision.playbook.catalog import STATEMENTS
 from provision.playbook.loader import LoadedRole, load_role
-from provision.playbook.model import Node, walk
+from provision.playbook.model import Node
 from provision.runner.actions.include_tasks import refuse_endless_include
 from provision.runner.context import Action, TaskContext
 from provision.runner.keywords import as_bool
@@ -30,10 +30,9 @@ def run(context: TaskContext) -> Result:
         play.add_role_names([dependency.role for dependency in roles])
         public = args.get("public")
         if state.options.private_role_vars is False if public is None else public:
-            play.add_roles([dependency.role for dependency in roles], ())
-    if context.extras and (cursor := play.cursors.get(context.host)):
-        handlers = (task for dependency in roles for task in walk(dependency.handlers))
-        cursor.handler_extras |= {task.id: context.inherited() for task in handlers}
+            play.add_roles([dependency.role for dependency in roles])
+        handlers = [node for dependency in roles for node in dependency.handlers]
+        play.handlers.include(handlers, context.inherited(), context.host)
     keys = play.role_keys(context.host)
     repeats = as_bool(args.get("allow_duplicates", True))
     nodes: list[Node] = []
@@ -60,7 +59,7 @@ def _load_or_fail(context: TaskContext, name: str, files: dict[str, Any]) -> Loa
 
 def _load(context: TaskContext, name: str, files: dict[str, Any]) -> LoadedRole:
     task, state, play = context.task, context.run, context.play
-    loaded = load_role(
+    return load_role(
         name,
         state.catalog,
         at=task.at,
@@ -75,9 +74,6 @@ def _load(context: TaskContext, name: str, files: dict[str, Any]) -> LoadedRole:
         deferred=[],  # a task with errors fails when a host reaches it
         **files,
     )
-    for role in loaded.in_order():
-        play.add_roles((), role.handlers)
-    return loaded
 
 
 ACTION = Action(next(spec for spec in STATEMENTS if spec.name == "include_role"), run)

@@ -38,7 +38,8 @@ def run(context: TaskContext) -> Result:
                 deferred=[],  # a task with errors fails when a host reaches it
             )
             state.loaded[key] = tasks
-            play.add_roles(tasks.roles, tasks.handlers)
+            play.add_roles(tasks.roles)
+        play.handlers.include(tasks.handlers, context.inherited(), context.host)
     included = IncludedTasks(tasks, context.inherited(), str(path.absolute()))
     context.outcome.included.append(included)
     return {"changed": False}

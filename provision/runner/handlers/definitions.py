@@ -1,10 +1,22 @@
 """The handlers of a play, and which of them a notification runs."""
 
 import itertools
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
 
-from provision.playbook.model import Block, Node, Task
+from provision.playbook.model import Block, Node, Task, task_ids
 from provision.templating import is_template
+
+Extras = tuple[Mapping[str, Any], ...]
+
+
+class _Copy(NamedTuple):
+    """A handler of an included role. ``use`` numbers the includes and their items."""
+
+    original: Task
+    extras: Extras
+    use: int
 
 
 class Handlers:
@@ -16,22 +28,47 @@ class Handlers:
     """
 
     def __init__(self, nodes: Iterable[Node], name_of: Callable[[Task], str | None]) -> None:
-        self.tasks: list[Task] = []
+        self.tasks = list(_flattened(nodes))
         self._name_of = name_of
         self._by_notification: dict[str, Sequence[Task]] = {}
         self._notifications: dict[int, set[str]] = {}
         self._index: _Index | None = None
-        self.add(nodes)
+        self._copies: dict[int, _Copy] = {}
+        self._uses: set[tuple[int, str]] = set()
+        self._last_extras: dict[tuple[str, int], Extras] = {}
 
-    def add(self, nodes: Iterable[Node]) -> None:
-        """Add the handlers of an included role."""
-        for node in nodes:
-            if isinstance(node, Block):
-                self.add(node.block)
-            else:
-                self.tasks.append(node)
+    def include(self, nodes: Iterable[Node], extras: Extras, host: str) -> None:
+        """Add the handlers of an included role, once for each item of the include.
+
+        Parameters:
+            extras: The items and the variables of the includes, which the handlers see.
+        """
+        originals = list(_flattened(nodes))
+        if not originals:
+            return
+        self._last_extras |= {(host, original.id): extras for original in originals}
+        use = (originals[0].id, repr(extras))
+        if use in self._uses:
+            return
+        self._uses.add(use)
+        for original in originals:
+            copy = replace(original, id=next(task_ids))
+            self._copies[copy.id] = _Copy(original, extras, len(self._uses))
+            self.tasks.append(copy)
         self._by_notification.clear()
         self._index = None
+
+    def extras_of(self, task: Task, host: str | None = None) -> Extras | None:
+        """Return what an included handler sees of its include, or None for another handler.
+
+        Of the copies with one name only the last runs. It gets the host's own last item.
+        """
+        copy = self._copies.get(task.id)
+        if copy is None:
+            return None
+        if host is None or not task.name or is_template(task.name):
+            return copy.extras
+        return self._last_extras.get((host, copy.original.id), copy.extras)
 
     def for_notification(self, notification: str) -> Sequence[Task]:
         """Return the handlers that a notification runs.
@@ -80,8 +117,12 @@ class Handlers:
 
         If names collide, the last role or play wins, and within it the first handler.
         """
-        groups = [list(group) for _, group in itertools.groupby(self.tasks, lambda t: id(t.role))]
+        groups = [list(group) for _, group in itertools.groupby(self.tasks, self._source)]
         return [task for group in reversed(groups) for task in group]
+
+    def _source(self, task: Task) -> tuple[int, int]:
+        copy = self._copies.get(task.id)
+        return id(task.role), copy.use if copy else 0
 
 
 class _Index:
@@ -102,6 +143,14 @@ class _Index:
         """Return the handlers with this name or topic, or a template as name, by priority."""
         positions = {*self._positions.get(notification, ()), *self._with_template}
         return [self._tasks[position] for position in sorted(positions)]
+
+
+def _flattened(nodes: Iterable[Node]) -> Iterator[Task]:
+    for node in nodes:
+        if isinstance(node, Block):
+            yield from _flattened(node.block)
+        else:
+            yield node
 
 
 def _qualified(handler: Task, names: Iterable[str]) -> list[str]:

@@ -4,16 +4,16 @@ Each host has its own cursor. The effect of a failure depends only on the blocks
 Positions are sortable paths, so a strategy keeps hosts in step by running the earliest task first.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from provision.playbook.model import Block, Node, Task
+from provision.runner.handlers.definitions import Extras as Extras
 from provision.runner.handlers.definitions import Handlers
 from provision.templating import is_template
 
 Path = tuple[int, ...]
-Extras = tuple[Mapping[str, Any], ...]
 
 
 class Flush:
@@ -101,11 +101,11 @@ class Cursor:
         runs: Tells whether the host runs a task at all (tags, ``--start-at-task``).
         force_handlers: Run handlers even after a failure.
         on_flush: Called when notified handlers begin at the end of a section.
+        host: Whose cursor this is.
 
     Attributes:
         failed: The host has failed, and no rescue caught it.
         notified: The handlers to run at the next flush, by the names in the notifications.
-        handler_extras: The items and variables of the last include of a handler's role, by its ID.
         resumed: The handlers that an earlier run left, by section from the play's end. They join
             ``notified`` at the start of their section.
     """
@@ -118,7 +118,7 @@ class Cursor:
     failed: bool = False
     notified: list[str] = field(default_factory=list)
     resumed: dict[int, list[str]] = field(default_factory=dict)
-    handler_extras: dict[int, Extras] = field(default_factory=dict)
+    host: str | None = None
     _due: dict[int, str] = field(default_factory=dict)
     _stack: list[_Frame] = field(default_factory=list)
     _step: Step | None = None
@@ -346,7 +346,7 @@ class Cursor:
         while frame.index < len(tasks):
             task = tasks[frame.index]
             if task.id in self._due:
-                extras = self.handler_extras.get(task.id, frame.extras)
+                extras = self.handlers.extras_of(task, self.host) or frame.extras
                 return Step(task, (*frame.path, frame.index), extras, handler=True)
             frame.index += 1
         self._stack.pop()

@@ -221,15 +221,13 @@ class PlayState:
             self._named_roles += new_roles
             self.magic.update(magic.role_name_variables(self._named_roles))
 
-    def add_roles(self, roles: Sequence[Role], handlers: Sequence[Node]) -> None:
-        """Make the variables of these roles visible to all tasks, and add the handlers."""
+    def add_roles(self, roles: Sequence[Role]) -> None:
+        """Make the variables of these roles visible to all tasks."""
         self.add_role_names(roles)
         new_roles = [role for role in roles if role not in self._roles]
         if new_roles:
             self._roles += new_roles
             self._exported_layers = None
-        if handlers:
-            self.handlers.add(handlers)
 
     def role_keys(self, host: str) -> list[Any]:
         """Return the keys of the roles that a host has run, which need not run again."""
@@ -275,7 +273,9 @@ class PlayState:
                 names = tuple(name for section in sorted(pending) for name in pending[section])
                 resumed.setdefault(names, []).append(host)
             runs = functools.partial(self._runs, host)
-            self.cursors[host] = Cursor(sections, self.handlers, runs, force, resumed=pending)
+            self.cursors[host] = Cursor(
+                sections, self.handlers, runs, force, resumed=pending, host=host
+            )
             if self.run.options.trace:
                 self.cursors[host].on_flush = functools.partial(self._trace_flush, host)
         for names, hosts in resumed.items():
@@ -365,8 +365,9 @@ class PlayState:
         """Render a handler's name. Warn and return None if that fails."""
         if not is_template(task.name):
             return task.name
+        scope = self.scope(self.batch[0], task, self.handlers.extras_of(task) or ())
         try:
-            return str(self.run.templar.render(task.name, self.scope(self.batch[0], task)))
+            return str(self.run.templar.render(task.name, scope))
         except TemplateError as error:
             if not task.listen:
                 message = f"Handler '{task.name}' is unusable, because its name has an error"

@@ -62,7 +62,9 @@ class Strategy(ABC):
         assigned = self.run.collected(host).assigned
         assigned.update(outcome.projected)
         if task.register:
-            assigned[task.register] = unsafe(as_registered(outcome.result))
+            result = as_registered(outcome.result)
+            # The variables of an included file are templates here, too.
+            assigned[task.register] = result if task.action == "include_vars" else unsafe(result)
 
     def _check_notifications(self, outcome: Outcome) -> None:
         """Fail a task that notifies an unknown handler, or only warn if the options say so."""

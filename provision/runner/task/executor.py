@@ -39,6 +39,7 @@ from provision.runner.task.registration import Registration
 from provision.runner.variables.collected import update_of
 from provision.templating import Scope
 from provision.templating.reads import recording
+from provision.templating.undefined import UndefinedVariable
 
 DEFAULT_RETRIES = 3
 DEFAULT_DELAY = 5.0
@@ -166,8 +167,10 @@ class TaskExecutor:
         try:
             with recording(self._censor.reads):
                 items = items_of(task, self.scope, self._templar)
-        except TemplateError:
+        except TemplateError as error:
             self.preparation.read_no_log(self.scope)
+            if not isinstance(error, UndefinedVariable):
+                raise
             # The task is skipped if a condition is false without the items.
             condition = self.preparation.false_condition(self.scope)
             if condition is not None:

@@ -1,0 +1,2 @@
+- {command: "true", notify: [restart, reloaded, "start {{ instance }}"]}
+- {meta: flush_handlers, when: flushes | default(false)}

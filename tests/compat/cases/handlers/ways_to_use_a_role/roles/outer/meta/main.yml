@@ -1,0 +1,1 @@
+dependencies: [{role: app, instance: "{{ given | default('dependency') }}"}]
