@@ -128,8 +128,10 @@ def finish(
         result.update(
             changed=True, msg=" and ".join(filter(None, [result["msg"], attributes_message]))
         )
-        if task.diff:
-            result["diff"].append(permissions.diff(args["path"] + " (file attributes)", change))
+    if task.diff:
+        name = args["path"] + " (file attributes)"
+        headers = {"before_header": name, "after_header": name}
+        result["diff"].append(permissions.diff(name, change) if change.changed else headers)
     return result
 
 

@@ -238,6 +238,10 @@ def put(
         result["changed"] = change.changed
         if task.diff and change.changed:
             result["diff"] = permissions.diff(dest, change)
+        elif task.diff and not args.get("remote_src"):
+            result["diff"] = {"before": {"path": dest}, "after": {"path": dest}}
+        if args.get("remote_src"):
+            result["md5sum"] = files.md5sum(content)
         return dict(result, **file_info.describe(dest))
     would_create_parent = task.check and args["dest"].endswith("/")
     parent = would_create_parent or files.existing_parent(task, dest)

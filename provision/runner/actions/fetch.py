@@ -32,12 +32,11 @@ def run(context: TaskContext) -> Result:
         "dest": str(dest),
         "checksum": digest,
         "md5sum": hashlib.md5(content, usedforsecurity=False).hexdigest(),
-        "remote_checksum": digest,
-        "remote_md5sum": None,
         "changed": not dest.is_file() or dest.read_bytes() != content,
     }
     if result["changed"]:
         _write(dest, content, context.run.options.rehearsal)
+        result.update(remote_checksum=digest, remote_md5sum=None)
     return result
 
 

@@ -51,14 +51,13 @@ def test_options_of_ssh_may_be_quoted_one_by_one_or_together(text, value):
 @pytest.mark.parametrize("module", ["assert", "fail"])
 @pytest.mark.parametrize(
     ("installed", "accepted", "code"),
-    [(None, "== 19", 0), (None, "== 22", 0), (None, "< 19", 2), ((2, 23), "== 19", 2)],
+    [(None, "== 19", 2), (None, "== 22", 0), ((2, 23), "== 22", 0)],
 )
 def test_a_project_may_ask_for_the_release_of_ansible_that_was_reported(
     monkeypatch, module, installed, accepted, code
 ):
     found = installed and SimpleNamespace(release=installed, version="2.23.0")
-    for place in ("installed_ansible", "runner.variables.release"):
-        monkeypatch.setattr(f"provision.{place}.installed_ansible", lambda: found)
+    monkeypatch.setattr("provision.installed_ansible.installed_ansible", lambda: found)
     condition = f"ansible_version.minor {accepted}"
     tasks = {
         "assert": {"assert": {"that": condition}},

@@ -36,7 +36,8 @@ def test_a_failed_command_shows_its_output_on_one_line(
     failing_command = "echo one; echo two; exit 3"
     assert run(["run", "a", "-i", hosts, "-o", "-m", "shell", "-a", failing_command]) == 2
     output = capsys.readouterr().out
-    assert output == "a | FAILED | rc=3 >> one\\ntwo\\nnon-zero return code\n"
+    message = "The command exited with a non-zero return code."
+    assert output == f"a | FAILED | rc=3 >> one\\ntwo\\n{message}\n"
 
 
 @pytest.mark.parametrize(
