@@ -33,8 +33,9 @@ SECRETS_PREFIX = "provision-secrets: "
 
 _BASIC = "ansible.module_utils.basic"
 _SYSTEM_FILES = (
-    "/etc/ld.so.cache", "/etc/localtime", "/etc/nsswitch.conf", "/etc/pki/tls/openssl.cnf",
-    "/etc/ssl/openssl.cnf", "/usr/lib/locale",
+    "/etc/ld.so.cache", "/etc/localtime", "/etc/nsswitch.conf", "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/pki/tls/openssl.cnf", "/etc/ssl/certs/ca-certificates.crt", "/etc/ssl/openssl.cnf",
+    "/usr/lib/locale",
 )  # fmt: skip
 """What a process reads once, apart from Python's own folders."""
 _BUFFERED = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
@@ -46,8 +47,8 @@ _PRELOADED = (
 """Standard packages that stay imported once a module has needed them."""
 _LIBRARIES = (
     "MySQLdb", "OpenSSL", "bcrypt", "boto3", "botocore", "bson", "cryptography", "dns", "docker",
-    "jinja2", "kubernetes", "ldap", "lxml", "packaging", "passlib", "psutil", "psycopg",
-    "psycopg2", "pymongo", "pymysql", "redis", "requests", "urllib3", "yaml",
+    "jinja2", "kubernetes", "lxml", "packaging", "passlib", "psycopg", "psycopg2", "pymongo",
+    "pymysql", "redis", "requests", "urllib3", "yaml",
 )  # fmt: skip
 """Installed packages that stay imported, too. Others may read the node's state when they are
 imported, as ``apt`` reads its settings, and a later task must see the new state."""
