@@ -15,12 +15,9 @@ from tests.differential.account_rules import (
 from tests.differential.accounts import (
     HASH,
     HOME,
-    KEY_A,
     USER,
     State,
     accounts,
-    file,
-    with_keys,
 )
 from tests.differential.comparison import Example, Run, Step
 
@@ -136,11 +133,6 @@ def _blur_home_mode(example: Example, name: str, step: Step) -> Step:
     return changing(step, lambda path, entry: entry[2:] if path == home else entry)
 
 
-def _keeps_public_key(example: Example, ours: Run, theirs: Run) -> bool:
-    lost = set(theirs.before) - set(theirs.check.state)
-    return "generate_ssh_key" in example.args and lost == {f"{HOME}/.ssh/id_ed25519.pub"}
-
-
 def _ignores_unused_option(example: Example, ours: Run, theirs: Run) -> bool:
     args, name = example.args, example.args["name"]
     if example.module != "group" or "following are missing" not in theirs.first.result.get(
@@ -221,18 +213,6 @@ DIFFERENCES = differences(
         Example("user", {"name": USER, "umask": "077"}, accounts(home_owner=None)),
         _applies_umask,
         _blur_home_mode,
-    ),
-    Rule(
-        "`user`",
-        "Check mode with `generate_ssh_key` and `force` changes nothing. Ansible deletes the "
-        "public key.",
-        Example(
-            "user",
-            {"name": USER, "generate_ssh_key": True, "ssh_key_type": "ed25519", "force": True},
-            with_keys("") | {f"{HOME}/.ssh/id_ed25519.pub": file(KEY_A)},
-        ),
-        _keeps_public_key,
-        lambda example, name, step: replace(step, state={}) if name == "check" else step,
     ),
     Rule(
         "`group`",

@@ -106,15 +106,15 @@ def test_a_service_is_created_updated_and_removed(swarm, service, call):
 
     changed_service = dict(service, env={"ONE": "2"}, replicas=2, limits={"memory": "32M"})
     preview = call(first, "docker_swarm_service", check=True, diff=True, **changed_service)
-    assert preview["changes"] == ["env", "limits.memory", "replicas"]
+    assert preview["changes"] == ["env", "limits.cpus", "limits.memory", "replicas"]
     assert preview["diff"]["after"]["limits.memory"] == 32 * 1024**2
     assert not call(first, "docker_swarm_service", **service)["changed"]
     updated = call(first, "docker_swarm_service", **changed_service)
     assert (updated["changed"], updated["rebuilt"]) == (True, False)
     spec = call(first, "docker_swarm_service_info", name=service["name"])["service"]["Spec"]
     assert spec["TaskTemplate"]["ContainerSpec"]["Env"] == ["ONE=2"]
-    # Settings that are not given are kept.
-    assert spec["TaskTemplate"]["Resources"]["Limits"]["NanoCPUs"] == 500000000
+    assert spec["TaskTemplate"]["Resources"]["Limits"] == {"MemoryBytes": 32 * 1024**2}
+    assert updated["warnings"] == ["the update removes what the task omits: limits.cpus"]
     assert not call(first, "docker_swarm_service", **changed_service)["changed"]
 
     without_settings = call(first, "docker_swarm_service", name=service["name"], image=IMAGE)

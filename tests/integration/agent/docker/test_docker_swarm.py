@@ -168,14 +168,16 @@ def test_a_node_leaves_and_is_removed_from_the_swarm(separate_nodes, call):
     joined = call(
         second, "docker_swarm", state="join", join_token=token, remote_addrs=[first.address]
     )
-    too_early = call(first, "docker_swarm", state="remove", node_id=joined["node_id"])
+    too_early = call(first, "docker_swarm", state="remove", node_id=joined["node_id"], force=True)
     assert too_early["failed"]
     assert "not down" in too_early["msg"]
     assert call(second, "docker_swarm", check=True, state="absent")["changed"]
     assert swarm_state(call, second)["LocalNodeState"] == "active"
     assert call(second, "docker_swarm", state="absent")["changed"]
     assert not call(second, "docker_swarm", state="absent")["changed"]
-    removed = call(first, "docker_swarm", state="remove", node_id=joined["node_id"], force=True)
+    removed = call(
+        first, "docker_swarm", state="remove", node_id=joined["node_id"], even_if_up=True
+    )
     assert removed["changed"]
     repeated = call(first, "docker_swarm", state="remove", node_id=joined["node_id"])
     assert not repeated["changed"]

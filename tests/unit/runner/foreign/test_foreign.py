@@ -97,7 +97,10 @@ def test_a_result_is_found_in_other_output() -> None:
     }
     result_with_junk = result_of("m", _completed('{"changed": false}\nleft over\n'))
     assert result_with_junk["warnings"] == ["m also printed: left over"]
-    assert result_of("m", _completed('{"invocation": {"module_args": {}}, "rc": 1}')) == {"rc": 1}
+    assert result_of("m", _completed('{"invocation": {"module_args": {}}, "rc": 1}')) == {
+        "rc": 1,
+        "ansible_parsed": True,
+    }
 
 
 @pytest.mark.parametrize(
